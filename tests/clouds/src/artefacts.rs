@@ -3,5 +3,6 @@
 
 pub mod serverless_devs;
 pub mod terraform;
+pub mod terraform_script;
 
 pub use jointlambda_dev::{Deployed, documents::Plan};

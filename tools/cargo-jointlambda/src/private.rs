@@ -4,11 +4,8 @@ use jointlambda_settings::description::Description;
 use serde_json::Value;
 
 use crate::{
-    described::Described,
-    elf,
-    platform::Provider,
-    settings::Settings,
-    terraform::{self, Place},
+    package::{described::Described, elf, platform::Provider, settings::Settings},
+    render::terraform::{self, Place},
 };
 
 /// Whether these bytes are a program for Linux that can be inspected.
@@ -20,7 +17,7 @@ pub fn is_program(bytes: &[u8]) -> bool {
 /// store and its functions. `None` if the file is refused.
 pub fn documents(file: &str, description: &Description) -> Option<Vec<String>> {
     let described = Described::from(description.clone());
-    let settings = Settings::complete(Some(file), &described, &[], ("a place", None)).ok()?;
+    let settings = Settings::complete(file, &described, None).ok()?;
     let described = described.placed(&settings);
     let mut documents = Vec::new();
     for &provider in Provider::ALL {

@@ -4,10 +4,11 @@ use std::{
     error::Error as StdError,
     fmt,
     io::{self, Write as _},
+    path::Path,
     process::ExitCode,
 };
 
-use jointlambda_settings::Mistake;
+use jointlambda_settings::{FILE, Mistake};
 
 /// The exit code of an error.
 const FAILED: u8 = 2;
@@ -61,9 +62,20 @@ impl Trouble {
         self
     }
 
-    /// Gives the error the exit code of a process that was interrupted.
-    pub(crate) fn after_interruption(self) -> Self {
-        Trouble { code: INTERRUPTED, ..self }
+    /// Names the settings at this path, where the messages have the usual name of that file.
+    pub(crate) fn about_settings(self, path: &Path) -> Self {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let renamed = |text: String| text.replace(FILE, &name);
+        Trouble { error: renamed(self.error), hint: self.hint.map(renamed), ..self }
+    }
+
+    pub(crate) fn is_interruption(&self) -> bool {
+        self.code == INTERRUPTED
+    }
+
+    /// The error of a command that a signal has stopped.
+    pub(crate) fn interrupted() -> Self {
+        Trouble { code: INTERRUPTED, ..Trouble::new("interrupted").hint("repeat this command to finish") }
     }
 
     /// The lines for stderr.

@@ -1,6 +1,7 @@
 //! Evaluates a generated root of Terraform, with the modules that it calls, into a list of resources.
 
 mod attributes;
+mod changes;
 pub mod expression;
 mod fields;
 mod module;
@@ -10,7 +11,10 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-pub use self::fields::Fields;
+pub use self::{
+    changes::{Change, after, changes},
+    fields::Fields,
+};
 use crate::Deployed;
 
 /// The value of an attribute that the provider has not computed yet.

@@ -3,11 +3,11 @@
 //!
 //! It follows no dependencies: a target is only itself, or everything in its module.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{fs, path::Path};
 
 use jointlambda_dev::{
     Deployed,
-    documents::{Plan, Resource},
+    documents::{self, Change, Plan},
 };
 use serde_json::{Map, Value, json};
 
@@ -57,18 +57,12 @@ struct Command<'c> {
     targets: Vec<&'c str>,
 }
 
-/// A planned change, with the resource as it will be. A deletion has the resource as it is.
-struct Change {
-    action: &'static str,
-    resource: Resource,
-}
-
 impl Command<'_> {
     fn plan(&self, destroys: bool, saved_as: Option<&str>) -> Result<String, String> {
         let changes = self.changes(&self.deployed(), destroys)?;
 
         if let Some(file) = saved_as {
-            let changes = changes.iter().map(|Change { action, resource }| {
+            let changes = changes.iter().map(|Change { action, resource, .. }| {
                 json!({ "address": resource.address, "type": resource.kind, "change": { "actions": [action] } })
             });
             let variables =
@@ -87,14 +81,8 @@ impl Command<'_> {
         let earlier = self.deployed();
         let changes = self.changes(&earlier, destroys)?;
 
-        let mut resources: BTreeMap<_, _> =
-            earlier.resources.iter().map(|one| (one.address.clone(), one.clone())).collect();
-        for Change { action, resource } in &changes {
-            resources.remove(&resource.address);
-            resources.extend((*action != "delete").then(|| (resource.address.clone(), resource.clone())));
-        }
-
-        let deployed = self.account.apply(&Vec::from_iter(resources.into_values()), earlier).await?;
+        let resources = documents::after(&earlier.resources, &changes);
+        let deployed = self.account.apply(&resources, earlier).await?;
         self.save(&deployed, destroys)?;
         Ok(messages(&changes, "planned_change", "change") + &messages(&changes, "apply_complete", "hook"))
     }
@@ -102,26 +90,7 @@ impl Command<'_> {
     fn changes(&self, earlier: &Deployed, destroys: bool) -> Result<Vec<Change>, String> {
         let wanted =
             if destroys { Vec::new() } else { Plan::new(self.root, &self.variables, earlier)?.resources };
-        let mut changes = Vec::new();
-
-        for resource in &wanted {
-            match earlier.resources.iter().find(|old| old.address == resource.address) {
-                None => changes.push(Change { action: "create", resource: resource.clone() }),
-                Some(old) if old.is_same_as(resource) => {}
-                Some(_) => changes.push(Change { action: "update", resource: resource.clone() }),
-            }
-        }
-        let gone = earlier
-            .resources
-            .iter()
-            .filter(|old| wanted.iter().all(|resource| resource.address != old.address));
-        changes.extend(gone.map(|old| Change { action: "delete", resource: old.clone() }));
-
-        let is_target = |address: &str| {
-            self.targets.iter().any(|target| address == *target || address.starts_with(&format!("{target}.")))
-        };
-        changes.retain(|change| self.targets.is_empty() || is_target(&change.resource.address));
-        Ok(changes)
+        Ok(documents::changes(&earlier.resources, &wanted, &self.targets))
     }
 
     fn deployed(&self) -> Deployed {
@@ -147,7 +116,7 @@ impl Command<'_> {
 }
 
 fn messages(changes: &[Change], kind: &str, field: &str) -> String {
-    let lines = changes.iter().map(|Change { action, resource }| {
+    let lines = changes.iter().map(|Change { action, resource, .. }| {
         let (module, _) = resource.module_and_name();
         let resource = json!({ "addr": resource.address, "module": module, "resource_type": resource.kind });
         json!({ "type": kind, field: { "action": action, "resource": resource } }).to_string() + "\n"

@@ -3,18 +3,14 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Parser, Subcommand};
-use jointlambda_settings::deploy::BuildSection;
 
 use crate::{
-    platform::{Architecture, DEBIAN_11, Image, Provider},
+    package::{
+        args::{CompileArgs, SettingsArgs, stage},
+        platform::{DEBIAN_11, Image, Provider},
+    },
     trouble::quoted,
 };
-
-/// Parses a stage, which becomes part of names.
-fn stage(text: &str) -> Result<String, String> {
-    let wrong = || "write at most 12 lower-case letters and digits".to_owned();
-    jointlambda_settings::is_stage(text).then(|| text.to_owned()).ok_or_else(wrong)
-}
 
 /// `cargo jointlambda`, however it was called.
 #[derive(Debug, Parser)]
@@ -26,7 +22,7 @@ fn stage(text: &str) -> Result<String, String> {
     long_about = "Deploys a jointlambda workflow to its clouds, or packages the workflow for your own Terraform. Only `deploy`, \
                   `destroy`, `verify` and `build --prune` contact a cloud.",
     after_help = "Examples:\n  cargo jointlambda new orders --on aws --on aliyun\n  cargo jointlambda deploy\n  \
-                  cargo jointlambda build --out deploy && terraform -chdir=deploy/aws init",
+                  cargo jointlambda build && terraform -chdir=deploy/aws init",
     subcommand_required = true,
     arg_required_else_help = true,
     disable_help_subcommand = true
@@ -46,7 +42,7 @@ pub(crate) enum Command {
     /// Run the workflow's cloud binaries on emulators on this machine, and release again after each edit
     #[command(after_help = DEV_HELP)]
     Dev(DevArgs),
-    /// Prepare an existing package or a new stage for `deploy`: write its names into its settings
+    /// Prepare an existing package or a new stage: write its names into its settings
     #[command(after_help = "Examples:\n  cargo jointlambda init\n  cargo jointlambda init --stage dev")]
     Init(DeploymentArgs),
     /// Deploy the workflow to its clouds, or release a new version
@@ -73,7 +69,7 @@ pub(crate) enum Command {
     Build(BuildArgs),
     /// Print what would be deployed: functions, stores, sweepers
     #[command(
-        after_help = "Examples:\n  cargo jointlambda describe\n  cargo jointlambda describe --out deploy --cloud AWS --json"
+        after_help = "Examples:\n  cargo jointlambda describe\n  cargo jointlambda describe --stage dev --cloud AWS --json"
     )]
     Describe(DescribeArgs),
     /// Try jointlambda on your account: deploy a small workflow, check it, and remove it
@@ -173,97 +169,33 @@ then NEW,OLD, and NEW when all runs have ended that began before that.";
 const BUILD_EXAMPLES: &str = "Examples:
   cargo jointlambda build
   cargo jointlambda build --dry-run --json
-  cargo jointlambda build -p orders --out deploy --bucket my-orders
+  cargo jointlambda build -p orders --stage dev
   cargo jointlambda build --zigbuild --target aarch64-unknown-linux-gnu.2.34
 
-What is written into the output directory (target/jointlambda/WORKFLOW):
+What is written into the output directory:
   aws/main.tf.json             the root: provider, variables, and a module for each of the following
   aws/command-policy.json      the policy for the access key of the workflow's CLI
   aws/key-policy.json          the policy for the access key of functions and workers on other clouds
   aws/role-policy.json         with `--module`: the policy for a role of your own
-  aws/store/                   table and bucket, which all deployments of the workflow share
-  aws/DEPLOYMENT/              the functions of one deployment, with their zip and their settings: of one
-                               version, with the tables of its clouds
-  .jointlambda.json            which files were written
+  aws/store/                   table and bucket, which all versions of the workflow share
+  aws/VERSION/                 the functions of one version, with their zip and their settings
+  .jointlambda.json            what is deployed, and which files were written
   .gitignore                   keeps Terraform's state and secrets out of git: commit the rest
-  jointlambda.toml             a copy of the package's settings, to which `build` adds the names of the stores
-Of a cloud that is another one in this deployment, jointlambda.toml has `same_as = \"AWS\"` and nothing else.
-Deployments that are there already stay, so that runs in flight end on the functions they began on;
+Versions that are there already stay, so that runs in flight end on the functions they began on;
 `--prune` removes them. A file that was changed by hand is never overwritten: files of your own beside
 main.tf.json are Terraform's too, such as a `backend.tf`. What they say of providers goes into one whose name ends
 in `_override.tf`, such as `versions_override.tf`.";
-
-/// Which package, and how it is compiled: as cargo has it.
-#[derive(Clone, Debug, Default, Args)]
-pub(crate) struct CompileArgs {
-    /// The package with the workflow
-    #[arg(long, short, value_name = "PACKAGE")]
-    pub(crate) package: Option<String>,
-    /// The workflow's binaries, if the package has several: NAME of `NAME-aws`, `NAME-aliyun`
-    #[arg(long, value_name = "NAME")]
-    pub(crate) bin: Option<String>,
-    /// Where to find Cargo.toml
-    #[arg(long, value_name = "FILE", help_heading = "Compilation")]
-    pub(crate) manifest_path: Option<PathBuf>,
-    /// What to compile for; with --zigbuild the oldest glibc may follow, as in
-    /// x86_64-unknown-linux-gnu.2.34
-    #[arg(long, value_name = "TRIPLE", help_heading = "Compilation")]
-    pub(crate) target: Option<String>,
-    /// Compile with `cargo zigbuild`, for a glibc as old as the platform's
-    #[arg(long, help_heading = "Compilation")]
-    pub(crate) zigbuild: bool,
-    /// The runtime image of Function Compute; unless given, that of `[build]` in the settings, or that of the last build
-    #[arg(long, value_name = "IMAGE", help_heading = "Compilation")]
-    runtime: Option<Image>,
-    /// The processor of the functions on Lambda, which no flag but `--target` sets.
-    #[arg(skip)]
-    architecture: Option<Architecture>,
-    /// The profile to compile with
-    #[arg(long, value_name = "NAME", default_value = "release", help_heading = "Compilation")]
-    pub(crate) profile: String,
-    /// Features of the package to activate
-    #[arg(long, short = 'F', value_name = "FEATURES", help_heading = "Compilation")]
-    pub(crate) features: Vec<String>,
-    /// Activate all features of the package
-    #[arg(long, help_heading = "Compilation")]
-    pub(crate) all_features: bool,
-    /// Do not activate the package's default feature
-    #[arg(long, help_heading = "Compilation")]
-    pub(crate) no_default_features: bool,
-    /// Fail when Cargo.lock would change
-    #[arg(long, help_heading = "Compilation")]
-    pub(crate) locked: bool,
-    /// Do not access the network
-    #[arg(long, help_heading = "Compilation")]
-    pub(crate) offline: bool,
-}
-
-impl CompileArgs {
-    /// Takes from a section `[build]` what is not known yet.
-    pub(crate) fn or_platforms(mut self, section: &BuildSection) -> Self {
-        self.runtime = self.runtime.or(section.runtime.map(Image::from));
-        self.architecture = self.architecture.or(section.architecture.map(Architecture::from));
-        self
-    }
-
-    pub(crate) fn runtime(&self) -> Image {
-        self.runtime.unwrap_or_default()
-    }
-
-    /// The processor that the functions of a provider must have. `None` leaves that to the machine.
-    pub(crate) fn architecture_on(&self, provider: Provider) -> Option<Architecture> {
-        self.architecture.filter(|_| provider == Provider::AWS)
-    }
-}
 
 /// What `init`, `deploy` and `destroy` work on.
 #[derive(Debug, Args)]
 pub(crate) struct DeploymentArgs {
     #[command(flatten)]
     pub(crate) compile: CompileArgs,
-    /// A copy of the deployment with settings of its own, in jointlambda.NAME.toml, and with NAME in all names
-    #[arg(long, value_name = "NAME", value_parser = stage)]
-    pub(crate) stage: Option<String>,
+    #[command(flatten)]
+    pub(crate) settings: SettingsArgs,
+    /// For `verify`: compile nothing, and use the binaries that are compiled already
+    #[arg(long, hide = true)]
+    pub(crate) compiled: bool,
 }
 
 /// `dev`.
@@ -320,14 +252,12 @@ pub(crate) enum DevAction {
 impl DevArgs {
     /// The package and the stage. `dev` always compiles as `cargo build` does.
     pub(crate) fn deployment(&self) -> DeploymentArgs {
-        let compile = CompileArgs {
-            package: self.package.clone(),
-            bin: self.bin.clone(),
-            manifest_path: self.manifest_path.clone(),
-            features: self.features.clone(),
-            ..CompileArgs::default()
-        };
-        DeploymentArgs { compile, stage: self.stage.clone() }
+        let mut compile =
+            CompileArgs::plain(self.package.clone(), self.bin.clone(), self.manifest_path.clone());
+        compile.features.clone_from(&self.features);
+
+        let settings = SettingsArgs { stage: self.stage.clone(), settings: None };
+        DeploymentArgs { compile, settings, compiled: false }
     }
 }
 
@@ -361,9 +291,15 @@ pub(crate) struct ApplyArgs {
 pub(crate) struct DeployArgs {
     #[command(flatten)]
     pub(crate) apply: ApplyArgs,
-    /// After the release, remove the earlier versions that nothing needs any more
+    /// Remove the earlier versions that nothing needs now, instead of after 35 days without a client
     #[arg(long)]
     pub(crate) prune: bool,
+    /// Release to the other clouds while this one is lost. It gets no new work until a release without this flag
+    #[arg(long, value_name = "CLOUD", conflicts_with_all = ["prune", "rotate_keys", "adopt"])]
+    pub(crate) without: Vec<String>,
+    /// Release although the checkout is older than the last release, or waiting events would be lost
+    #[arg(long)]
+    pub(crate) force: bool,
     /// Replace the access key that the functions of each cloud have for the other cloud
     #[arg(long)]
     pub(crate) rotate_keys: bool,
@@ -382,7 +318,7 @@ pub(crate) struct DestroyArgs {
     /// Also delete the tables and the buckets, with all runs, and the state
     #[arg(long)]
     pub(crate) stores: bool,
-    /// Destroy the functions although runs are open
+    /// Destroy the functions although runs or events still need them
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
@@ -394,6 +330,7 @@ const DEPLOY_HELP: &str = "Examples:
   cargo jointlambda deploy --dry-run
   cargo jointlambda deploy --stage dev --yes
   cargo jointlambda deploy --prune
+  cargo jointlambda deploy --without ALIYUN
 
 The same command makes the first deployment, each release and a rollback, from any checkout. It is safe to interrupt: runs
 are still served, and the command finishes the release when you repeat it. Credentials come from each provider's own variables.";
@@ -403,35 +340,27 @@ are still served, and the command finishes the release when you repeat it. Crede
 pub(crate) struct BuildArgs {
     #[command(flatten)]
     pub(crate) compile: CompileArgs,
-    /// Where to write; target/jointlambda/WORKFLOW unless given
+    #[command(flatten)]
+    pub(crate) settings: SettingsArgs,
+    /// Where to write; the package's folder `deploy`, or `deploy-STAGE`, unless given
     #[arg(long, short, value_name = "DIR")]
     pub(crate) out: Option<PathBuf>,
-    /// The name of the bucket, where none is set; of one cloud of several as CLOUD=NAME
-    #[arg(long, value_name = "[CLOUD=]NAME")]
-    pub(crate) bucket: Vec<String>,
-    /// A word in all names, such as `dev`: so that a workflow can be in an account several times, each with an
-    /// output directory of its own, and with its settings in jointlambda.NAME.toml
-    #[arg(long, value_name = "NAME", value_parser = stage)]
-    pub(crate) stage: Option<String>,
     /// Write child modules for your own Terraform, which passes the providers. Later builds into that directory do so too
     #[arg(long)]
     pub(crate) module: bool,
-    /// Remove the functions of earlier deployments, if this one is deployed and the stores show that no run needs them
+    /// Remove the functions of earlier versions, if this one is deployed and nothing needs them
     #[arg(long)]
     pub(crate) prune: bool,
-    /// The same, and remove the logs of pruned deployments, and tables and buckets that no deployment uses: with all that is in them. Apply with
+    /// The same, and remove the logs of pruned versions, and tables and buckets that no version uses: with all that is in them. Apply with
     /// `-var keep_data=false` before this build, or DynamoDB and the buckets refuse. TableStore does not refuse
     #[arg(long)]
     pub(crate) prune_stores: bool,
-    /// Build even if that loses work: prune without asking the stores for open runs, and replace the triggers of events
+    /// Build even if that loses work: prune without asking what needs a version, and remove or replace what events pass through
     #[arg(long)]
     pub(crate) force: bool,
     /// Overwrite generated files that were changed by hand
     #[arg(long)]
     pub(crate) overwrite: bool,
-    /// For `verify`: the deployment is removed again, so the names of its stores stay out of the package
-    #[arg(long, hide = true)]
-    pub(crate) temporary: bool,
     /// Compile nothing; package the binaries that are compiled already
     #[arg(long)]
     pub(crate) compiled: bool,
@@ -448,10 +377,8 @@ pub(crate) struct BuildArgs {
 pub(crate) struct DescribeArgs {
     #[command(flatten)]
     pub(crate) compile: CompileArgs,
-    /// Where `build` writes: a jointlambda.toml that was edited there counts instead of the package's;
-    /// target/jointlambda/WORKFLOW unless given
-    #[arg(long, short, value_name = "DIR")]
-    pub(crate) out: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) settings: SettingsArgs,
     /// Only what is on this cloud of the workflow
     #[arg(long, value_name = "CLOUD")]
     pub(crate) cloud: Option<String>,

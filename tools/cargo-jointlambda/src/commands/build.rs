@@ -1,260 +1,226 @@
-//! `cargo jointlambda build`: turns programs into files to deploy.
+//! `cargo jointlambda build`: writes a deployment into an output folder, which the user applies.
 
-mod containers;
-pub(crate) mod entrances;
-pub(crate) mod modules;
-mod options;
-pub(crate) mod package_settings;
-mod pruned_logs;
-mod quorum;
-pub(crate) mod release;
-mod root;
-mod versions;
+mod notes;
+mod pruning;
 
 use std::{
-    env, fs,
+    env,
+    fs::{self, OpenOptions},
+    io::Write as _,
     path::{Path, PathBuf},
+    time::SystemTime,
 };
 
 use jointlambda_providers::Storage;
-use jointlambda_settings::File;
+use jointlambda_settings::FILE;
 use serde_json::json;
 
-pub(crate) use self::options::{Managed, Options, Pruning};
-use self::package_settings::SettingsFiles;
+use super::{args::BuildArgs, report};
 use crate::{
-    args::{BuildArgs, CompileArgs},
-    compile::State,
-    described::{Described, with_hyphens},
-    ignored::{self, IGNORE_FILE},
-    notes,
-    output::{self, BuiltFor, Change, Files},
-    program::{Program, Programs},
-    project::{self, Project},
-    report, server,
-    settings::{self, Settings},
+    deployment::{Deployment, Form, MANIFEST, Manifest, OldSettings, Owner, Replacing},
+    package::{
+        args::SettingsArgs,
+        described::with_hyphens,
+        platform::has_terraform,
+        program::Programs,
+        project::{self, Project},
+        settings_file::{SettingsFile, read_text},
+    },
+    render::{self, Rendered, files::Change, workers},
+    terminal::{failed_to, print, shown},
     trouble::Trouble,
 };
 
 /// Runs the command.
 pub(crate) fn run(args: &BuildArgs) -> Result<(), Trouble> {
-    let out_of = |project: &Project, described: Option<&Described>| {
-        let folder = folder_of(args.out.as_deref(), project, described);
-        match &args.stage {
-            Some(stage) if args.out.is_none() => folder.with_added_extension(stage),
-            _ => folder,
-        }
-    };
-    let compile = !args.dry_run && !args.compiled;
-
     let project = project::find(&args.compile)?;
-    let compile_args = with_platforms(&args.compile, &project, args.out.as_deref(), args.stage.as_deref())?;
-    let options = Options::new(args, compile_args.runtime());
+    let out = folder(args, &project);
+    let earlier = Manifest::read(&out)?.deployment;
 
-    let load = |project: Project| {
-        Programs::load(project, &compile_args, compile, &|project, described| {
-            load_settings(
-                &out_of(project, Some(described)),
-                project,
-                described,
-                &args.bucket,
-                args.stage.as_deref(),
-            )
-        })
+    let settings = SettingsFile::read(&project, &settings_flags(args, &project, &earlier)?)?;
+    let old_settings = OldSettings::read(&out).filter(|_| settings.path != out.join(FILE));
+    old_settings.iter().try_for_each(|old| old.check(&settings))?;
+
+    let (mut programs, mut notes) = load(args, project, &settings)?;
+    let Some(described) = programs.described() else {
+        return report(args, earlier.form, &programs, &out, &[], Vec::new());
     };
-    let mut programs = load(project)?;
-    let out = out_of(&programs.project, programs.described());
-    let absent = programs.programs.iter().find(|program| program.state == State::Absent);
-    if let (Some(program), true) = (absent, args.compiled) {
-        return Err(Trouble::new(format!("`{}` is not compiled", program.bin))
-            .hint(format!("run `{}`, or leave out `--compiled`", program.command)));
-    }
-    if programs.workflows.is_empty() {
-        return say(args, &options, &programs, &out, &[], Vec::new());
-    }
+    let owner = Owner::new(&programs.project, described, settings.stage.as_deref());
+    earlier.check_owner(
+        &owner,
+        &shown(&out),
+        "give each deployment an output folder of its own, with `--out`",
+    )?;
+    refuse_old_default_folder(args, &programs, &earlier, &out)?;
+    notes.extend(earlier.add_old_tables(&mut programs)?);
 
-    let mut notes = release::locks(&programs, args.dry_run)?;
-    // Workers start runs only on a version that their compiled lock file has. Each note is of a file that was empty.
-    let has_workers =
-        programs.programs.iter().any(|program| program.provider.row().storage == Storage::Database);
-    if compile && has_workers && !notes.is_empty() {
-        programs = load(programs.project)?;
-    }
-
-    let Output { mut files, pushes } = output(&mut programs, &out, &options, &mut notes)?;
-    let text = &programs.workflows[0].settings.text;
-    if File::read(text)?.deploy.is_some() {
-        notes.push(
-            "`cargo jointlambda deploy` manages these settings: Terraform by hand would not know its state"
-                .to_owned(),
-        );
-    }
-
+    let (deployment, Rendered { mut files, pushes, notes: of_versions, .. }) =
+        next(args, &settings, &programs, owner, &earlier, &out)?;
+    render::add_roots(&mut files, &deployment, &out)?;
     let changes = files.changes(&out, args.overwrite)?;
-    if !args.force {
-        entrances::check_renaming(&programs, &out)?;
-        release::check_pruning(&programs, &out, &changes)?;
-    }
 
-    if !args.temporary {
-        let saved = SettingsFiles::read(&out, &programs.project, args.stage.as_deref())?.save(text, args);
-        files.settings_from = saved.copied_from;
-        notes.extend(saved.note);
-    }
+    notes.extend(of_versions);
+    notes.extend(notes::all(&earlier, &deployment, &programs, &settings, &out, args));
     programs.note(notes);
+
     if !args.dry_run {
-        files.write(&out, &changes)?;
-    }
-
-    let has_root = programs.programs.iter().any(has_terraform) && !modules::is_child(&out, &options);
-    if out.starts_with(&programs.project.target_directory) && has_root {
-        programs.notes.push(
-            "Terraform keeps its state beside main.tf.json, where `cargo clean` removes it: for a real deployment give `--out`, or a `backend.tf` of your own"
-                .to_owned(),
-        );
-    }
-    say(args, &options, &programs, &out, &changes, pushes)
-}
-
-/// What a build wants in its output folder.
-pub(crate) struct Output {
-    pub(crate) files: Files,
-    /// The commands that push images, which must precede Terraform.
-    pub(crate) pushes: Vec<String>,
-}
-
-/// Makes the files of compiled programs, beside what `out` has already. Writes nothing.
-pub(crate) fn output(
-    programs: &mut Programs,
-    out: &Path,
-    options: &Options,
-    notes: &mut Vec<String>,
-) -> Result<Output, Trouble> {
-    settings::file_systems::check_names(programs)?;
-    notes.extend(add_moved(programs, out)?);
-
-    let all: Vec<_> = programs.workflows.iter().map(|workflow| &workflow.settings).collect();
-    notes.extend(notes::left(&all).filter(|_| options.prunes_all()));
-    notes.extend(notes::unused_roots(&all, out, modules::MODULE_FILE));
-
-    let (mut files, mut pushes) = (Files::default(), Vec::new());
-    files.add(settings::FILE, all[0].text.clone());
-    files.built_for = Some(BuiltFor {
-        package: programs.project.package.clone(),
-        platforms: programs.platforms(options.runtime),
-    });
-
-    let root = &programs.project.root;
-    for program in &programs.programs {
-        let parts = programs.parts(program);
-        for part in &parts {
-            part.described.check_backends(&program.bin)?;
-            notes.extend(quorum::check(*part, &program.bin)?);
+        append_old_tables(&settings, &programs)?;
+        files.write(&out, &changes, &deployment)?;
+        if old_settings.is_some() {
+            fs::remove_file(out.join(FILE)).map_err(|error| failed_to("remove", &out.join(FILE), &error))?;
         }
-
-        notes.extend(match program.provider.row().storage {
-            _ if parts.is_empty() => Vec::new(),
-            Storage::Database => server::add(&mut files, (root, out), program, &parts, options.prunes_all())?,
-            _ => {
-                let image = containers::Container::of(root, program, &parts)?;
-                pushes.extend(image.iter().flat_map(|image| image.commands(out, program, &parts)));
-                modules::add(&mut files, out, (program, image.as_ref()), &parts, options)?
-            }
-        });
     }
-
-    if programs.programs.iter().any(has_terraform) {
-        let written = settings::read(&out.join(IGNORE_FILE))?;
-        files.add(IGNORE_FILE, ignored::with_terraform(written.unwrap_or_default()));
-    }
-    Ok(Output { files, pushes })
+    report(args, deployment.form, &programs, &out, &changes, pushes)
 }
 
-fn has_terraform(program: &Program) -> bool {
-    program.provider.row().storage != Storage::Database
-}
-
-/// Completes the flags with the processor and the runtime image: those of the settings, or else those of the last build.
-pub(crate) fn with_platforms(
-    args: &CompileArgs,
-    project: &Project,
-    out: Option<&Path>,
-    stage: Option<&str>,
-) -> Result<CompileArgs, Trouble> {
-    let folder = folder_of(out, project, None);
-    let of_settings = SettingsFiles::read(&folder, project, stage)?.platforms();
-
-    // The default folder is named after the workflow, which is known only after the compilation.
-    let defaults = fs::read_dir(project.target_directory.join("jointlambda")).into_iter().flatten().flatten();
-    let defaults =
-        defaults.map(|entry| entry.path()).filter(|path| path.extension() == stage.map(AsRef::as_ref));
-    let folders = if out.is_some() { vec![folder] } else { defaults.collect() };
-    let mut recorded = folders.iter().filter_map(|folder| output::built_for(folder));
-    let last = recorded.find(|last| last.package == project.package).map(|last| last.platforms);
-
-    Ok(args.clone().or_platforms(&of_settings).or_platforms(&last.unwrap_or_default()))
-}
-
-/// Adds the tables that run rows have left to the settings of all workflows. Returns notes for the user.
-fn add_moved(programs: &mut Programs, out: &Path) -> Result<Vec<String>, Trouble> {
-    let (mut notes, mut file) = (Vec::new(), programs.workflows[0].settings.clone());
-    let homes: Vec<_> =
-        programs.workflows.iter().filter_map(|one| one.settings.home(one.described.first()?)).collect();
-    for workflow in &mut programs.workflows {
-        let Some(described) = workflow.described.first() else { continue };
-        workflow.settings.continue_from(&file);
-        notes.extend(notes::moved(&mut workflow.settings, described, &homes, out)?);
-        file.continue_from(&workflow.settings);
-    }
-    programs.workflows.iter_mut().for_each(|workflow| workflow.settings.continue_from(&file));
-    Ok(notes)
-}
-
-/// The output directory: `out` if it is given, or else the default one.
-fn folder_of(out: Option<&Path>, project: &Project, described: Option<&Described>) -> PathBuf {
-    if let Some(out) = out {
-        return env::current_dir().unwrap_or_default().join(out);
-    }
-    let workflow = described.map_or("WORKFLOW".to_owned(), |described| with_hyphens(described.owner()));
-    project.target_directory.join("jointlambda").join(workflow)
-}
-
-/// Loads the settings of the deployment in `out`, and adds the names that they lack.
-fn load_settings(
+/// The deployment after this build, with the files of its new versions.
+fn next(
+    args: &BuildArgs,
+    settings: &SettingsFile,
+    programs: &Programs,
+    owner: Owner,
+    earlier: &Deployment,
     out: &Path,
-    project: &Project,
-    described: &Described,
-    buckets: &[String],
-    stage: Option<&str>,
-) -> Result<Settings, Trouble> {
-    let files = SettingsFiles::read(out, project, stage)?;
+) -> Result<(Deployment, Rendered), Trouble> {
+    let prunes = args.prune || args.prune_stores;
+    let options = render::Options {
+        runtime: args.compile.clone().or_platforms(&settings.content.build).runtime(),
+        replacing: if prunes && args.force { Replacing::Allowed } else { Replacing::Refused },
+        is_alone: prunes,
+        ..render::Options::default()
+    };
 
-    // New names depend on the machine and the path. So a package whose names are written nowhere gets those again that
-    // its earlier builds have made up.
-    let machine = fs::read_to_string("/etc/machine-id").unwrap_or_default();
-    let place = format!("{}\n{}", machine.trim(), project.root.display());
-    Settings::complete(files.text(described), described, buckets, (&place, stage))
+    // A folder that has child modules keeps them, because their caller could not use a root.
+    let form = if args.module || earlier.form == Form::Child { Form::Child } else { Form::Root };
+    let mut deployment = Deployment { owner: Some(owner), form, ..earlier.clone() };
+    if args.prune_stores {
+        deployment.forget_retention();
+    }
+
+    let rendered = render::add_programs(&mut deployment, programs, &options, out);
+    let rendered = rendered.map_err(|trouble| trouble.about_settings(&settings.path))?;
+    deployment.switch_to(&rendered.ids, SystemTime::now());
+
+    if prunes {
+        pruning::prune(&mut deployment, earlier, programs, args)?;
+    }
+    render::check_size(&deployment, programs)?;
+    if !args.force {
+        refuse_harm(&deployment, earlier, programs)?;
+    }
+    Ok((deployment, rendered))
 }
 
-/// The settings for `describe`: those that `build` would use if it wrote into `out`.
-pub(crate) fn settings_of(
-    out: Option<&Path>,
-    project: &Project,
-    described: &Described,
-) -> Result<Settings, Trouble> {
-    load_settings(&folder_of(out, project, Some(described)), project, described, &[], None)
+/// `build` reaches no account, so it refuses whatever could lose work or repeat it.
+fn refuse_harm(deployment: &Deployment, earlier: &Deployment, programs: &Programs) -> Result<(), Trouble> {
+    if let Some(version) = earlier.missing_in_lock_files(programs) {
+        return Err(Trouble::new(format!("the lock file lacks the version {version}, which was built last"))
+            .hint("restore the lock file of that build, also for a rollback, and run `cargo run -- lock`; `--force` builds anyway"));
+    }
+
+    deployment.check_sources(earlier)?;
+    if let Some(lost) = deployment.lost_queues(earlier).next() {
+        return Err(Trouble::new(format!("this would destroy the queue of `{}`, in which events may wait", lost.workflow))
+            .hint("first apply with `events` but without its sources in the settings; when the queue has drained, pass `--force`"));
+    }
+
+    let was_current =
+        |id: &String| earlier.versions.get(id).is_some_and(|version| version.replaced_at().is_none());
+    match deployment.lost_schedules(programs).find(|(version, _)| was_current(&version.id)) {
+        None => Ok(()),
+        Some((version, workflow)) => Err(Trouble::new(format!(
+            "`{workflow}` has no schedule any more, but the version {} would keep starting its runs",
+            version.short()
+        ))
+        .hint("write `schedule(off)` until that version is pruned; or run `schedule pause` with that version's CLI, and pass `--force`")),
+    }
 }
 
-/// A path as the user would type it in this directory.
-pub(crate) fn shown(path: &Path) -> String {
-    let here = env::current_dir().unwrap_or_default();
-    jointlambda_text::shell_word(&path.strip_prefix(here).unwrap_or(path).display().to_string())
+/// Compiles the programs. Returns them with notes for the user.
+fn load(
+    args: &BuildArgs,
+    project: Project,
+    settings: &SettingsFile,
+) -> Result<(Programs, Vec<String>), Trouble> {
+    let (compile, compiles) =
+        (args.compile.clone().or_platforms(&settings.content.build), !args.dry_run && !args.compiled);
+    let load =
+        |project| Programs::load(project, &compile, compiles, &|described| settings.for_workflow(described));
+
+    let programs = load(project)?;
+    if args.compiled {
+        programs.require_compiled()?;
+    }
+
+    // Workers start runs only on a version that their compiled lock file has. Each note is of a file that was empty.
+    let notes = programs.fill_lock_files(args.dry_run)?;
+    let has_workers = programs.programs.iter().any(|program| !has_terraform(program.provider));
+    Ok((if compiles && has_workers && !notes.is_empty() { load(programs.project)? } else { programs }, notes))
+}
+
+fn folder(args: &BuildArgs, project: &Project) -> PathBuf {
+    match (&args.out, &args.settings.stage) {
+        (Some(out), _) => env::current_dir().unwrap_or_default().join(out),
+        (None, Some(stage)) => project.root.join(format!("deploy-{stage}")),
+        (None, None) => project.root.join("deploy"),
+    }
+}
+
+/// A folder keeps its stage without the flag. The stage then has a file of its own, unless the package's file has that stage.
+fn settings_flags(
+    args: &BuildArgs,
+    project: &Project,
+    earlier: &Deployment,
+) -> Result<SettingsArgs, Trouble> {
+    let of_package =
+        read_text(&project.root.join(FILE))?.and_then(|text| jointlambda_settings::File::read(&text).ok());
+    let of_folder = earlier.owner.as_ref().and_then(|owner| owner.stage.as_deref());
+    let of_folder =
+        of_folder.filter(|stage| Some(*stage) != of_package.as_ref().and_then(|file| file.stage()));
+
+    Ok(SettingsArgs {
+        stage: args.settings.stage.clone().or(of_folder.map(str::to_owned)),
+        ..args.settings.clone()
+    })
+}
+
+/// The default folder used to be below `target`. A new folder would know neither its versions nor Terraform's state.
+fn refuse_old_default_folder(
+    args: &BuildArgs,
+    programs: &Programs,
+    earlier: &Deployment,
+    out: &Path,
+) -> Result<(), Trouble> {
+    let name = with_hyphens(programs.described().expect("a program is compiled").owner());
+    let stage = args.settings.stage.as_ref().map(|stage| format!(".{stage}")).unwrap_or_default();
+    let old = programs.project.target_directory.join("jointlambda").join(name + &stage);
+
+    if args.out.is_some() || earlier.owner.is_some() || !old.join(MANIFEST).exists() {
+        return Ok(());
+    }
+    Err(Trouble::new(format!(
+        "{} has an earlier build, which `cargo clean` would delete with Terraform's state",
+        shown(&old)
+    ))
+    .hint(format!("run `mv {} {}`, and commit that folder", shown(&old), shown(out))))
+}
+
+/// Appends the tables that run rows have left to the settings.
+fn append_old_tables(settings: &SettingsFile, programs: &Programs) -> Result<(), Trouble> {
+    let addition = programs.workflows[0].settings.text.strip_prefix(&settings.text).unwrap_or_default();
+    if !addition.contains("[[moved_from]]") {
+        return Ok(());
+    }
+
+    let file = OpenOptions::new().create(true).append(true).open(&settings.path);
+    file.and_then(|mut file| file.write_all(addition.as_bytes()))
+        .map_err(|error| failed_to("write", &settings.path, &error))
 }
 
 /// Reports what was done or, with `--dry-run`, what would be done. `pushes` are the commands that must precede Terraform.
-fn say(
+fn report(
     args: &BuildArgs,
-    options: &Options,
+    form: Form,
     programs: &Programs,
     out: &Path,
     changes: &[Change],
@@ -270,8 +236,8 @@ fn say(
         .map(|program| (program, programs.parts(program)))
         .filter(|(_, parts)| !parts.is_empty())
         .flat_map(|(program, parts)| match program.provider.row().storage {
-            Storage::Database => server::next(out, &parts, &program.bin),
-            _ if modules::is_child(out, options) => Vec::new(),
+            Storage::Database => workers::next(out, &parts, &program.bin),
+            _ if form == Form::Child => Vec::new(),
             _ => {
                 let folder = out.join(program.provider.id());
                 ["init", "apply"]
@@ -282,7 +248,7 @@ fn say(
     let next: Vec<_> = pushes.into_iter().chain(deployments).collect();
     report["next"] = json!(next);
     if args.json {
-        return crate::print(&format!("{report:#}\n"));
+        return print(&format!("{report:#}\n"));
     }
     let mut text = report::deployed_text(&report, programs);
     text.push('\n');
@@ -295,5 +261,5 @@ fn say(
     for command in next {
         text.push_str(&format!("next: {command}\n"));
     }
-    crate::print(&text)
+    print(&text)
 }

@@ -1,361 +1,236 @@
-//! `cargo jointlambda deploy`: builds a release, and has Terraform apply it in an order that is safe to interrupt.
-//!
-//! The package has the settings, and the account has everything else: Terraform's state, the secrets, and the files of earlier
-//! versions. So any checkout can make the next release. A release goes through these steps:
-//!
-//! 1. [`session`] checks the tools and the accounts, and takes the lease. [`folder`] fetches the [`record`] of the last release.
-//! 2. `build`'s own code adds the new version to those files, and [`summary`] shows what Terraform plans.
-//! 3. [`phases`] applies the stores and the keys, and then the functions. It switches the entry points only after the functions
-//!    of each cloud have reached the other cloud.
-//! 4. [`finish`] takes the schedules over and migrates open runs. Then [`versions`] finds what can be pruned.
-//!
-//! Each step can be repeated, so the same command finishes a release that was interrupted.
+//! `cargo jointlambda deploy`: makes a release in the user's accounts.
 
-mod adopt;
-mod agent;
-pub(crate) mod destroy;
-pub(crate) mod finish;
-pub(crate) mod folder;
-pub(crate) mod init;
-mod phases;
-mod prerequisites;
-mod record;
-mod roots;
-mod session;
-pub(crate) mod summary;
-mod terraform;
-pub(crate) mod versions;
+use std::{collections::BTreeMap, fs, path::Path, time::Duration};
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    io::{self, Write as _},
-    path::Path,
-    time::Duration,
-};
+use jointlambda_settings::description::Lock;
+use serde_json::Value;
 
-use jointlambda_settings::{Upgrade, description::Lock};
-
-pub(crate) use self::record::SECRET_PREFIX;
-use self::{
-    adopt::Adoption,
-    finish::DeployedCli,
-    record::{CloudKeys, Record},
-    roots::Roots,
-    session::{Purpose, Session},
+use super::{
+    args::{ApplyArgs, DeployArgs, DeploymentArgs},
     summary::Summary,
-    versions::{Earlier, Search},
 };
 use crate::{
-    args::{ApplyArgs, DeployArgs},
-    build::{self, Managed, Options, Output, Pruning, entrances, release, shown},
-    platform::Provider,
-    program::Programs,
-    settings::Settings,
-    terraform::{entrance::PUBLIC_URLS, events::name_beside},
-    trouble::Trouble,
+    deployment::Place,
+    digits::sha256,
+    package::{
+        checkout::Commits,
+        described::with_hyphens,
+        platform::Provider,
+        program::Programs,
+        project::{self, Project},
+        settings_file::SettingsFile,
+    },
+    release::{
+        accounts::{Access, Accounts, adopt},
+        procedure::{Care, Options, Pruning, Release},
+        record::Record,
+        target::Target as _,
+    },
+    render::{
+        self,
+        terraform::{events::name_beside, root::LOG_RETENTION_DAYS},
+    },
+    terminal::{self, failed_to, shown},
+    trouble::{Trouble, quoted},
 };
 
-/// How long a retired key stays at most, for the invocations that have begun with it: the longest timeout of Lambda.
-const LONGEST_GRACE: Duration = Duration::from_secs(15 * 60);
+const DAY: Duration = Duration::from_hours(24);
+/// How long a version stays without a client. A job that starts runs once a month must still find its version.
+pub(super) const IDLE_DAYS: u32 = 35;
 
 /// Runs the command.
 pub(crate) fn run(args: &DeployArgs) -> Result<(), Trouble> {
-    let mut session = Session::start(&args.deployment, &args.apply, Purpose::Deploy(args.adopt.as_deref()))?;
-    let adoption = args.adopt.as_deref().map(|from| Adoption::prepare(&mut session, from)).transpose()?;
-    session.check_accounts()?;
+    let (deployment, flags) = (&args.deployment, &args.deployment.settings);
+    let project = project::find(&deployment.compile)?;
+    let settings = match &args.adopt {
+        Some(folder) => adopt::settings_for(folder, &project, flags)?,
+        None => with_state_bucket(SettingsFile::read(&project, flags)?)?,
+    };
 
-    let programs = session.compile_functions()?;
-    let record = match (session.open_record()?, &adoption) {
+    let mut accounts = open(project, settings, deployment, &args.apply, true)?;
+    let adoption = args
+        .adopt
+        .as_deref()
+        .map(|folder| adopt::Adoption::prepare(&mut accounts, folder, flags))
+        .transpose()?;
+    let lost = lost_clouds(&accounts, &args.without)?;
+    accounts.check(&lost)?;
+
+    let settings_of = |described: &_| accounts.settings.for_workflow(described);
+    let mut programs =
+        Programs::load(accounts.project.clone(), &accounts.compile, !deployment.compiled, &settings_of)?;
+    programs.require_compiled()?;
+
+    let mut record = match (accounts.open_record(|_| Ok(()))?, &adoption) {
         (Some(record), None) => record,
-        (None, None) => session.first_record()?,
-        (None, Some(adoption)) => adoption.take_over(&session)?,
+        (None, None) => accounts.first_record()?,
+        (None, Some(adoption)) => adoption.take_over(&accounts)?,
         (Some(_), Some(_)) => {
             return Err(Trouble::new("`deploy` manages this deployment already").hint("leave out `--adopt`"));
         }
     };
+    let mut notes = keep_first_locks(&mut record, &programs, args.apply.dry_run)?;
+    refuse_new_home(&record, &mut programs, &accounts.settings)?;
 
-    let mut release = Release { args, session, programs, record, notes: Vec::new() };
-    let mut summary = release.plan(adoption.as_ref())?;
+    let planned = Release::plan(&accounts, record, &programs, options(args, &accounts, lost));
+    let mut release = planned.map_err(|trouble| trouble.about_settings(&accounts.settings.path))?;
+    let summary = Summary::show(&mut release, &programs, std::mem::take(&mut notes));
+
     if !args.apply.dry_run {
-        if summary.has_changes() || adoption.is_some() {
+        if summary.has_changes || adoption.is_some() {
             confirm(&args.apply, "Apply this plan?")?;
         }
         if let Some(adoption) = &adoption {
-            release.notes.extend(adoption.write_package(&release.session)?);
+            release.notes.extend(adoption.write_package(&accounts)?);
         }
-        release.apply(&mut summary)?;
-    }
 
-    summary.print_result(
-        &args.apply,
-        args.deployment.stage.as_deref(),
-        &release.programs.notes,
-        &release.notes,
-    )
+        accounts.create_bucket()?;
+        release.apply()?;
+        release.record.advice = summary.advice.iter().cloned().collect();
+        release.take_over()?;
+        release.tidy(&|question| confirm(&args.apply, question))?;
+
+        // `doctor` would only say that the cloud is lost.
+        if args.without.is_empty() {
+            release.notes.extend(accounts.cli().diagnose()?);
+        }
+    }
+    summary.print_result(&release, &programs, args)
 }
 
-/// A release that is under way.
-struct Release<'a> {
-    args: &'a DeployArgs,
-    session: Session,
-    programs: Programs,
-    record: Record,
-    /// Notes that the user has not seen yet.
-    notes: Vec<String>,
+/// Refuses settings that name no state bucket.
+pub(super) fn with_state_bucket(settings: SettingsFile) -> Result<SettingsFile, Trouble> {
+    if settings.content.deploy.is_some() || settings.has_workers() {
+        return Ok(settings);
+    }
+    Err(Trouble::new(format!("{} has no section `[deploy]`", shown(&settings.path))).hint(format!(
+        "run `{}`, and commit that file; or pass `--adopt DIR` for a deployment that you have applied by hand",
+        settings.init_command()
+    )))
 }
 
-impl Release<'_> {
-    /// Writes the files of the release, and shows what Terraform would change.
-    fn plan(&mut self, adoption: Option<&Adoption>) -> Result<Summary, Trouble> {
-        self.keep_first_locks()?;
-        self.record.take_secrets(&self.session.file)?;
-        self.choose_keys()?;
-        self.record.is_destroyed = false;
+pub(super) fn open(
+    project: Project,
+    settings: SettingsFile,
+    args: &DeploymentArgs,
+    apply: &ApplyArgs,
+    needs_functions: bool,
+) -> Result<Accounts, Trouble> {
+    let stage = args.settings.stage.as_ref().map(|stage| format!(".{stage}")).unwrap_or_default();
+    let access = Access {
+        terraform: apply.terraform.clone(),
+        own_files: settings.path.with_file_name(format!("terraform{stage}")),
+        is_dry_run: apply.dry_run,
+        is_compiled: args.compiled,
+        needs_functions,
+    };
+    Accounts::open(project, settings, &args.compile, access)
+}
 
-        let earlier = versions::earlier(&self.session, &self.ids(), &self.record, Search::OpenRuns)?;
-        versions::check_lock_files(&earlier)?;
+/// Asks the user, unless `--yes` has answered already.
+pub(super) fn confirm(args: &ApplyArgs, question: &str) -> Result<(), Trouble> {
+    if args.yes { Ok(()) } else { terminal::confirm(question) }
+}
 
-        // A version that has never passed the check of its functions may be impossible to create, and would stop every later release.
-        let abandoned =
-            earlier.iter().filter(|version| version.is_abandoned()).map(|version| version.id.clone());
-        let pushes = self.write_files(Pruning::Only(abandoned.collect()))?;
+fn options(args: &DeployArgs, accounts: &Accounts, lost: BTreeMap<String, Place>) -> Options {
+    let settings = &accounts.settings;
+    let inputs = Provider::ALL.iter().map(|&provider| (provider, settings.root(provider).into())).collect();
 
-        let own_files = adoption.map_or_else(|| self.session.own_terraform(), Adoption::own_terraform);
-        self.roots().init(Some(&own_files))?;
-        let plans = self.roots().plan(&[])?;
-        phases::refuse_losses(&plans)?;
+    // Users belong to the whole account, which may have such a workflow in another region too.
+    let stage = settings.stage.as_ref().map(|stage| format!("-{stage}")).unwrap_or_default();
+    let digits = hex::encode(sha256(accounts.deploy().bucket.as_bytes()));
+    let user = name_beside(
+        &(with_hyphens(accounts.described.owner()) + &stage),
+        &format!("other-cloud-{}", &digits[..6]),
+    );
 
-        let summary = Summary::new(&self.programs, self.session.folder.path(), plans, earlier, pushes);
-        summary.show_plan();
-        self.programs.note(std::mem::take(&mut self.notes));
-        self.programs.notes.iter().for_each(|note| say(&format!("note: {note}")));
-        Ok(summary)
+    let log_days = settings.root(Provider::AWS).variables.remove("log_retention_days");
+    let log_days =
+        log_days.as_ref().map_or(Some(LOG_RETENTION_DAYS.into()), Value::as_u64).filter(|days| *days > 0);
+
+    Options {
+        owner: accounts.owner(),
+        render: render::Options { runtime: accounts.compile.runtime(), inputs, ..render::Options::default() },
+        user,
+        rotates_keys: args.rotate_keys,
+        lost,
+        commits: Commits::of_checkout(&accounts.project.root),
+        care: if args.force { Care::Forced } else { Care::Full },
+        pruning: if args.prune { Pruning::All } else { Pruning::IdleFor(DAY * IDLE_DAYS) },
+        log_retention: log_days.and_then(|days| DAY.checked_mul(days.try_into().ok()?)),
     }
+}
 
-    fn apply(&mut self, summary: &mut Summary) -> Result<(), Trouble> {
-        self.session.create_bucket()?;
-        self.session.save(&mut self.record)?;
+/// The clouds with these names, and all others in their regions.
+fn lost_clouds(accounts: &Accounts, names: &[String]) -> Result<BTreeMap<String, Place>, Trouble> {
+    let mut declared = accounts.described.all_declared();
+    declared.retain(|cloud| {
+        accounts.settings.content.clouds.get(cloud.name).is_some_and(|own| own.same_as.is_none())
+    });
+    let mut lost = BTreeMap::new();
 
-        let homes =
-            self.programs.workflows.iter().filter_map(|one| one.settings.home(one.described.first()?));
-        let homes: Vec<_> = homes.map(|home| home.provider).collect();
-        phases::apply_foundation(&self.roots(), &summary.plans)?;
-        phases::apply_functions(&self.roots(), &summary.plans, &homes)?;
-        phases::check_functions(&self.session)?;
+    for name in names {
+        let named = declared.iter().find(|cloud| cloud.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
+            Trouble::new(format!("the deployment has no cloud `{name}`"))
+                .hint(format!("pass one of {}", quoted(declared.iter().map(|cloud| cloud.name))))
+        })?;
+        let place = Place { provider: named.provider, region: named.region.to_owned() };
 
-        let ids = self.ids();
-        self.record.note_release(&ids);
-        self.session.save(&mut self.record)?;
-        phases::switch_entry_points(&self.roots(), &summary.plans)?;
+        if (place.provider, &place.region) == (accounts.deploy().provider, &accounts.deploy().region) {
+            return Err(Trouble::new(format!(
+                "`{}` has the state bucket, which every release needs",
+                named.name
+            ))
+            .hint("wait until that cloud is back"));
+        }
+        let there =
+            declared.iter().filter(|cloud| (cloud.provider, cloud.region) == (named.provider, named.region));
+        lost.extend(there.map(|cloud| (cloud.name.to_owned(), place.clone())));
+    }
+    Ok(lost)
+}
 
-        let cli = DeployedCli::on_clouds(&self.session);
-        finish::take_schedules(&cli, &self.programs)?;
-        let was_current = self.record.note_switch(&ids);
-        self.session.save(&mut self.record)?;
-
-        if !summary.earlier.is_empty() && self.session.file.upgrade != Upgrade::Manual {
-            self.notes.extend(finish::migrate(&cli)?);
+/// Fills an empty lock file, as `build` does. A CI runner would not commit that file, so the record keeps its first text.
+fn keep_first_locks(
+    record: &mut Record,
+    programs: &Programs,
+    is_dry_run: bool,
+) -> Result<Vec<String>, Trouble> {
+    for part in programs.each() {
+        let Some(Lock { path, first: Ok(text) }) = &part.described.lock else { continue };
+        let released =
+            record.first_locks.entry(part.described.definition.name.clone()).or_insert(text.clone());
+        if released == text {
+            continue;
         }
 
-        self.retire_key()?;
-        self.prune(summary, &was_current)?;
-
-        self.notes.extend(finish::diagnose(&cli)?);
-        summary.http_urls = self.roots().by_workflow("http");
-        summary.signal_urls = self.roots().by_workflow(PUBLIC_URLS);
-        Ok(())
-    }
-
-    fn roots(&self) -> Roots<'_> {
-        Roots::new(&self.session, &self.record)
-    }
-
-    /// The ids of the deployments of this release: one for each workflow.
-    fn ids(&self) -> BTreeSet<String> {
-        versions::current_ids(&self.programs)
-    }
-
-    /// Fills an empty lock file, as `build` does. A CI runner would not commit that file, so the record keeps its first text.
-    fn keep_first_locks(&mut self) -> Result<(), Trouble> {
-        let described = self.programs.workflows.iter().filter_map(|workflow| workflow.described.first());
-
-        for described in described {
-            let Some(Lock { path, first: Ok(text) }) = &described.lock else { continue };
-            let released =
-                self.record.first_locks.entry(described.definition.name.clone()).or_insert(text.clone());
-            if released == text {
-                continue;
-            }
-
-            let path = Path::new(path);
-            let error =
-                Trouble::new(format!("{} was empty, although another version is deployed", shown(path)));
-            if self.args.apply.dry_run {
-                return Err(error.hint("restore that file, or repeat this command without `--dry-run`"));
-            }
-            fs::write(path, released)
-                .map_err(|error| Trouble::of(format!("write {}", shown(path)), &error))?;
-            return Err(error.hint(
-                "the file has the first released version now: run `cargo run -- lock`, and commit the file",
-            ));
+        let path = Path::new(path);
+        let error = Trouble::new(format!("{} was empty, although another version is deployed", shown(path)));
+        if is_dry_run {
+            return Err(error.hint("restore that file, or repeat this command without `--dry-run`"));
         }
-
-        self.notes.extend(release::locks(&self.programs, self.args.apply.dry_run)?);
-        Ok(())
-    }
-
-    /// Decides which keys the functions of each provider get for the other provider.
-    fn choose_keys(&mut self) -> Result<(), Trouble> {
-        let has_two_providers = self.programs.programs.len() > 1;
-        if self.args.rotate_keys && !has_two_providers {
-            return Err(Trouble::new("a deployment on one provider has no keys to rotate")
-                .hint("leave out `--rotate-keys`"));
-        }
-
-        if self.args.rotate_keys && self.record.cloud_keys == CloudKeys::Adopted {
-            let note = "the functions get keys of new users: after this release, delete the keys that you had made by hand, also from \
-                        a secret in `secret_arn`";
-            self.notes.push(note.to_owned());
-        }
-        if has_two_providers {
-            self.record.cloud_keys = self.record.cloud_keys.for_release(self.args.rotate_keys);
-        }
-        Ok(())
-    }
-
-    /// Builds the release into the work folder. Returns the commands that push its images.
-    fn write_files(&mut self, pruning: Pruning) -> Result<Vec<String>, Trouble> {
-        let out = self.session.folder.path().to_owned();
-        let described = self.programs.described().expect("the programs are compiled");
-        let identity = self.record.cloud_keys.generations().map(|generations| {
-            let stage =
-                self.session.stage.iter().map(|stage| format!("-{stage}")).collect::<Vec<_>>().concat();
-            let owner = crate::described::with_hyphens(described.owner()) + &stage;
-            // Users belong to the whole account, which may have such a workflow in another region too.
-            let digits = hex::encode(crate::package::sha256(self.session.deploy().bucket.as_bytes()));
-            (name_beside(&owner, &format!("other-cloud-{}", &digits[..6])), generations)
-        });
-
-        let options = Options {
-            runtime: self.session.compile.runtime(),
-            pruning,
-            log_retention: self.session.log_retention(),
-            managed: Some(Managed { identity }),
-            ..Options::default()
-        };
-        self.refuse_to_leave_a_provider()?;
-        let Output { files, pushes } = build::output(&mut self.programs, &out, &options, &mut self.notes)?;
-
-        check_unchanged(&self.session, &self.programs.workflows[0].settings)?;
-        entrances::check_renaming(&self.programs, &out)?;
-
-        files.write(&out, &files.changes(&out, true)?)?;
-        Ok(pushes)
-    }
-
-    fn refuse_to_leave_a_provider(&self) -> Result<(), Trouble> {
-        let is_built =
-            |provider: &Provider| self.programs.programs.iter().any(|program| program.provider == *provider);
-        let Some(left) = self.session.folder.providers().into_iter().find(|provider| !is_built(provider))
-        else {
-            return Ok(());
-        };
-
-        Err(Trouble::new(format!("the deployment has functions on {}, and this release has no cloud there", left.name()))
-            .hint("keep a cloud there; or deploy this source as a new stage, and destroy the old deployment when its runs have ended"))
-    }
-
-    /// Deletes the keys that a rotation has replaced, once no invocation can still use them.
-    fn retire_key(&mut self) -> Result<(), Trouble> {
-        let CloudKeys::Managed(mut generations) = self.record.cloud_keys else { return Ok(()) };
-        if generations.retired.take().is_none() {
-            return Ok(());
-        }
-
-        let functions =
-            self.programs.workflows.iter().flat_map(|one| &one.described).flat_map(|one| &one.functions);
-        let grace = Duration::from_secs(functions.map(|function| function.timeout_s).max().unwrap_or(0))
-            .min(LONGEST_GRACE);
-        say(&format!(
-            "Deleting the old keys in {} s, when the invocations that have begun with them have ended",
-            grace.as_secs()
+        fs::write(path, released).map_err(|error| failed_to("write", path, &error))?;
+        return Err(error.hint(
+            "the file has the first released version now: run `cargo run -- lock`, and commit the file",
         ));
-        std::thread::sleep(grace);
-
-        self.record.cloud_keys = CloudKeys::Managed(generations);
-        self.apply_again(Pruning::None)
     }
-
-    /// Finds out which earlier versions are still needed, and with `--prune` removes the others.
-    fn prune(&mut self, summary: &mut Summary, was_current: &BTreeSet<String>) -> Result<(), Trouble> {
-        let search = if self.args.prune { Search::AllRuns { was_current } } else { Search::OpenRuns };
-        summary.earlier = versions::earlier(&self.session, &self.ids(), &self.record, search)?;
-
-        let (unused, kept): (Vec<Earlier>, Vec<_>) =
-            summary.earlier.iter().cloned().partition(|one| one.need().is_none());
-        if !self.args.prune || unused.is_empty() {
-            return Ok(());
-        }
-
-        let names = unused.iter().map(Earlier::short).collect::<Vec<_>>().join(", ");
-        confirm(&self.args.apply, &format!("Remove the functions of {names}?"))?;
-        say(&format!("Pruning {names}"));
-
-        let ids: BTreeSet<_> = unused.iter().map(|version| version.id.clone()).collect();
-        self.record.versions.retain(|id, _| !ids.contains(id));
-        self.apply_again(if kept.is_empty() { Pruning::All } else { Pruning::Only(ids) })?;
-
-        summary.pruned = unused.iter().map(|version| version.short().to_owned()).collect();
-        summary.earlier = kept;
-        Ok(())
-    }
-
-    /// Builds the same release again, without something that it no longer needs, and applies that.
-    fn apply_again(&mut self, pruning: Pruning) -> Result<(), Trouble> {
-        // The user has seen the notes of the first build.
-        let notes = std::mem::take(&mut self.notes);
-        self.write_files(pruning)?;
-        self.notes = notes;
-
-        self.session.save(&mut self.record)?;
-        self.roots().apply_all()
-    }
+    programs.fill_lock_files(is_dry_run)
 }
 
-/// Refuses settings to which a build had to add something, because a CI runner would not commit the addition.
-fn check_unchanged(session: &Session, settings: &Settings) -> Result<(), Trouble> {
-    let addition = settings.text.strip_prefix(&session.text).unwrap_or_default();
+/// Refuses settings that lack a table with runs. A CI runner would not commit the lines that `build` adds for that.
+fn refuse_new_home(record: &Record, programs: &mut Programs, settings: &SettingsFile) -> Result<(), Trouble> {
+    record.deployment.add_old_tables(programs)?;
+    let addition = programs.workflows[0].settings.text.strip_prefix(&settings.text).unwrap_or_default();
     if addition.is_empty() {
         return Ok(());
     }
 
-    let file = shown(&session.settings_path);
+    let file = shown(&settings.path);
     let lines = addition.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned);
-    Err(Trouble::new(format!(
-        "the home table in {file} is not the deployed one, so every run key would be free again"
-    ))
-    .details(lines)
-    .hint(format!("restore the deployed names; or, to move to the new table, add the lines above to {file}")))
-}
-
-/// Asks the user, unless `--yes` has answered already.
-fn confirm(args: &ApplyArgs, question: &str) -> Result<(), Trouble> {
-    if args.yes {
-        return Ok(());
-    }
-
-    say(&format!("\n{question} Type `yes`:"));
-    let mut typed = String::new();
-    match io::stdin().read_line(&mut typed) {
-        Ok(_) if typed.trim() == "yes" => Ok(()),
-        _ => Err(Trouble::new("the plan was not applied").hint("type `yes`, or pass `--yes`")),
-    }
-}
-
-/// Shows progress on stderr. A closed terminal must not stop a release, so errors are ignored.
-pub(crate) fn say(text: &str) {
-    for line in text.split('\n') {
-        _ = writeln!(io::stderr(), "{}", jointlambda_text::visible(line));
-    }
+    Err(Trouble::new(format!("the home table in {file} is not the deployed one, so every run key would be free again"))
+        .details(lines)
+        .hint(format!(
+            "restore the deployed names, or give another deployment a `bucket` of its own in `[deploy]`; to move this deployment \
+             to the new table, add the lines above to {file}"
+        )))
 }

@@ -1,22 +1,20 @@
 //! `cargo jointlambda describe`: shows what would be deployed.
 
+use super::{args::DescribeArgs, report};
 use crate::{
-    args::DescribeArgs,
-    build::{settings_of, with_platforms},
-    described::Described,
-    program::Programs,
-    project::{self, Project},
-    report,
+    package::{program::Programs, project, settings_file::SettingsFile},
+    terminal::print,
     trouble::{Trouble, quoted},
 };
 
 /// Runs the command.
 pub(crate) fn run(args: &DescribeArgs) -> Result<(), Trouble> {
-    let settings_of =
-        |project: &Project, described: &Described| settings_of(args.out.as_deref(), project, described);
     let project = project::find(&args.compile)?;
-    let compile_args = with_platforms(&args.compile, &project, args.out.as_deref(), None)?;
-    let programs = Programs::load(project, &compile_args, !args.dry_run, &settings_of)?;
+    let settings = SettingsFile::read(&project, &args.settings)?;
+    let compile = args.compile.clone().or_platforms(&settings.content.build);
+    let programs =
+        Programs::load(project, &compile, !args.dry_run, &|described| settings.with_any_names(described))?;
+
     if programs.workflows.is_empty() {
         let commands = programs.programs.iter().map(|program| program.command.as_str());
         return Err(Trouble::new("the workflow's binaries are not compiled yet")
@@ -31,11 +29,11 @@ pub(crate) fn run(args: &DescribeArgs) -> Result<(), Trouble> {
     }
     let report = report::deployed(&programs, args.cloud.as_deref());
     if args.json {
-        return crate::print(&format!("{report:#}\n"));
+        return print(&format!("{report:#}\n"));
     }
     let mut text = report::deployed_text(&report, &programs);
     for note in &programs.notes {
         text.push_str(&format!("note: {note}\n"));
     }
-    crate::print(&text)
+    print(&text)
 }

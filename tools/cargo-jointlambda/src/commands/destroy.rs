@@ -1,145 +1,101 @@
 //! `cargo jointlambda destroy`: removes what `deploy` has created. The stores and their state stay, unless the user asks.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use jointlambda_settings::agent::Request;
-use jointlambda_text::typable;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{
-    confirm,
-    phases::is_of_store,
-    record::{CloudKeys, Record},
-    roots::{Plans, Roots},
-    say,
-    session::{Purpose, Session},
+    args::DestroyArgs,
+    deploy::{confirm, open, with_state_bucket},
     summary::show_changes,
-    versions::{self, Search},
 };
 use crate::{
-    args::DestroyArgs,
-    build::modules::{MODULE_FILE, module_in},
-    output::{self, Files},
-    terraform::{self, guards},
-    trouble::Trouble,
+    deployment::Deployment,
+    package::{project, settings_file::SettingsFile},
+    release::{accounts::Accounts, removal, target::Plans},
+    terminal::{print, say, shown},
+    trouble::{Trouble, quoted},
 };
 
 /// Runs the command.
 pub(crate) fn run(args: &DestroyArgs) -> Result<(), Trouble> {
-    let mut session = Session::start(&args.deployment, &args.apply, Purpose::Destroy)?;
-    session.check_accounts()?;
+    let project = project::find(&args.deployment.compile)?;
+    let settings = with_state_bucket(SettingsFile::read_alone(&project, &args.deployment.settings)?)?;
+    let mut accounts = open(project, settings, &args.deployment, &args.apply, false)?;
+    accounts.check(&BTreeMap::new())?;
 
-    let Some(mut record) = session.open_record()? else {
-        let bucket = &session.deploy().bucket;
+    let Some(mut record) = accounts.open_record(|record| check_same(&record.deployment, &accounts))? else {
+        let bucket = &accounts.deploy().bucket;
         return Err(Trouble::new(format!(
             "there is nothing to destroy: the bucket `{bucket}` has no state of `deploy`"
         ))
         .hint("check the stage, and the account of your credentials"));
     };
     if !args.force {
-        refuse_open_runs(&session, &record)?;
+        removal::refuse_lost_work(&accounts, &record)?;
+    }
+    if record.is_destroyed {
+        accounts.leave_out_own_files(&record)?;
     }
 
-    // A root without functions has no use for the user's own files, which may refer to those.
-    let roots = Roots::new(&session, &record);
-    roots.init((!record.is_destroyed).then(|| session.own_terraform()).as_deref())?;
-    let mut plans = roots.plan(&["-destroy"])?;
-    plans.values_mut().for_each(|changes| changes.retain(|change| args.stores || !is_of_store(change)));
+    let mut plans = removal::plan(&accounts, &record)?;
+    plans.values_mut().for_each(|changes| changes.retain(|change| args.stores || !change.is_of_store()));
 
-    show_changes(&plans);
+    say(&format!("\nThis destroys {}.", accounts.owner()));
+    show_changes(&plans, &record.deployment, &Deployment::default());
+    if args.stores {
+        say(&format!("The state bucket `{}` is deleted last.", accounts.deploy().bucket));
+    }
+
     if !args.apply.dry_run {
-        let question =
-            if args.stores { "Destroy these resources, with all runs?" } else { "Destroy these resources?" };
-        confirm(&args.apply, question)?;
+        confirm(
+            &args.apply,
+            if args.stores { "Destroy these resources, with all runs?" } else { "Destroy these resources?" },
+        )?;
 
-        destroy_functions(&session, &mut record, &plans)?;
+        removal::destroy_functions(&accounts, &mut record, &plans)?;
         if args.stores {
-            destroy_stores(&session, &record)?;
+            removal::destroy_stores(&accounts, record)?;
         }
     }
     report(args, &plans)
 }
 
-fn refuse_open_runs(session: &Session, record: &Record) -> Result<(), Trouble> {
-    let versions = versions::earlier(session, &BTreeSet::new(), record, Search::OpenRuns)?;
-    let Some(key) = versions.iter().find_map(|version| version.found.open_run.as_ref()) else {
-        return Ok(());
+/// A release may rename a workflow, or move it to other stores. But only the package of the deployed workflow may destroy it.
+fn check_same(deployment: &Deployment, accounts: &Accounts) -> Result<(), Trouble> {
+    let (bucket, file) = (&accounts.deploy().bucket, shown(&accounts.settings.path));
+    let refusal = |difference: String| {
+        Err(Trouble::new(format!("the state bucket `{bucket}` has the deployment of {difference}"))
+            .hint(format!("destroy that deployment from the checkout that has released it; or correct `[deploy]` in {file}")))
     };
 
-    Err(Trouble::new(format!("the run `{}` is open, and would never end", typable(key)))
-        .hint("let the open runs end, or cancel them; `--force` destroys anyway"))
-}
-
-/// Destroys everything but the stores, and leaves a record from which `deploy` can begin again.
-fn destroy_functions(session: &Session, record: &mut Record, plans: &Plans) -> Result<(), Trouble> {
-    session.save(record)?;
-
-    for (&provider, changes) in plans {
-        let others = changes.iter().filter(|change| !is_of_store(change));
-        let targets: Vec<_> = others.map(|change| change.address.clone()).collect();
-        if !targets.is_empty() {
-            say(&format!("Destroying the functions on {}", provider.name()));
-            Roots::new(session, record).destroy(provider, &targets)?;
-        }
-    }
-
-    keep_only_stores(session)?;
-    record.versions.clear();
-    record.is_destroyed = true;
-    // The state may still have the output of the destroyed key, which the next key must not be taken for.
-    if let CloudKeys::Managed(generations) = &mut record.cloud_keys {
-        (generations.current, generations.retired) = (generations.current + 1, None);
-    }
-    session.save(record)
-}
-
-fn destroy_stores(session: &Session, record: &Record) -> Result<(), Trouble> {
-    session.folder.fetch_files(&session.agent, &record.files)?;
-    let roots = Roots::new(session, record).with_variable("keep_data", false);
-    roots.init(None)?;
-
-    for (provider, existing) in
-        roots.plan(&["-destroy"])?.into_iter().filter(|(_, existing)| !existing.is_empty())
+    if let Some(owner) =
+        deployment.owner.as_ref().filter(|owner| owner.name.is_some() && owner.name != accounts.owner().name)
     {
-        say(&format!("Destroying the stores on {}", provider.name()));
-
-        // The protection of a store is in its state, so it must be lifted first. What is gone must not come back for that.
-        roots.apply(provider, &Vec::from_iter(existing.into_iter().map(|change| change.address)))?;
-        roots.destroy(provider, &[])?;
-    }
-    session.agent.tell(&Request::DeleteBucket)
-}
-
-/// Removes all versions from the work folder, so that a later `deploy` does not create them again.
-fn keep_only_stores(session: &Session) -> Result<(), Trouble> {
-    let (out, mut files) = (session.folder.path(), Files::default());
-
-    for provider in session.folder.providers() {
-        let mut root = module_in(&session.folder.root(provider));
-        let stores = guards::modules(&root, "store-");
-        let is_of_store = |name: &String| stores.iter().any(|store| name.ends_with(store));
-
-        for section in ["/module", "/resource/terraform_data"] {
-            if let Some(Value::Object(all)) = root.pointer_mut(section) {
-                all.retain(|name, _| is_of_store(name));
-            }
-        }
-        root.as_object_mut().expect("it is a document").remove("output");
-        files.add(format!("{provider}/{MODULE_FILE}"), terraform::text(&root));
+        return refusal(format!("{owner}, and this is {}", accounts.owner()));
     }
 
-    let is_in_module = |path: &String| matches!(path.split('/').collect::<Vec<_>>()[..], [_, module, _, ..] if module != "store");
-    output::written(out)?.into_iter().filter(is_in_module).for_each(|path| files.remove(path));
-    files.write(out, &files.changes(out, true)?)
+    // A quorum adds a suffix to the names.
+    let deployed = Vec::from_iter(
+        deployment.roots.values().flat_map(|root| root.stores.values()).map(|store| store.bucket()),
+    );
+    let mut named = accounts.settings.content.clouds.values().filter_map(|cloud| cloud.bucket.as_ref());
+    let is_deployed =
+        |own: &String| deployed.iter().any(|bucket| bucket == own || bucket.starts_with(&format!("{own}-q")));
+
+    if deployed.is_empty() || named.any(is_deployed) {
+        return Ok(());
+    }
+    refusal(format!("the buckets {}, which {file} does not name", quoted(deployed)))
 }
 
 fn report(args: &DestroyArgs, plans: &Plans) -> Result<(), Trouble> {
     if args.apply.json {
         let report = json!({ "dry_run": args.apply.dry_run, "keeps_stores": !args.stores, "changes": plans });
-        return crate::print(&format!("{report:#}\n"));
+        return print(&format!("{report:#}\n"));
     }
 
-    crate::print(match (args.apply.dry_run, args.stores) {
+    print(match (args.apply.dry_run, args.stores) {
         (true, _) => "Nothing was changed.\n",
         (_, true) => "Destroyed, with the stores and the state.\n",
         _ => {

@@ -1,14 +1,12 @@
 //! `cargo jointlambda dev`: runs the package's cloud binaries on emulators, and releases again after each edit.
 //!
 //! The main thread compiles and releases: see [`release`]. A second thread keeps serving meanwhile. It prints the [`logs`], fires the
-//! timers and triggers of the [`clouds`], and takes the commands of [`control`], such as `dev down`.
+//! timers and triggers of the emulators, and takes the commands of [`control`], such as `dev down`.
 
-mod clouds;
+mod announce;
 mod control;
-mod folder;
 mod logs;
 mod release;
-mod settings;
 mod ui;
 mod watch;
 
@@ -24,15 +22,23 @@ use std::{
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use self::{
-    clouds::Clouds,
     control::Control,
-    folder::{Folder, Saved},
     logs::Logs,
-    release::{Failure, Releaser},
+    release::{Failure, Occasion, Releaser},
     ui::Ui,
     watch::Watch,
 };
-use crate::{args::DevArgs, deploy::say, project, trouble::Trouble};
+use super::args::DevArgs;
+use crate::{
+    package::project,
+    release::emulators::{
+        Memory,
+        clouds::{self, Clouds},
+        folder::{self, Folder, Saved},
+    },
+    terminal::say,
+    trouble::Trouble,
+};
 
 const POLL: Duration = Duration::from_millis(50);
 /// How often the sources are checked for an edit.
@@ -55,13 +61,21 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Trouble> {
 
     let Saved { history, aws } = folder.restore()?;
     let clouds = Clouds::new(&folder, clouds::python_for(&project)?, aws)?;
-    let mut releaser =
-        Releaser { project: &project, args: &deployment, folder: &folder, clouds: &clouds, history };
+    let memory = Memory::read(folder.state("files"), history.signing_secret.clone())?;
+    let mut releaser = Releaser {
+        project: &project,
+        args: &deployment,
+        folder: &folder,
+        clouds: &clouds,
+        must_stop: &must_stop,
+        history,
+        memory,
+    };
     let control = Control::listen(&folder)?;
 
     let ended = thread::scope(|scope| {
         scope.spawn(|| serve(&clouds, &control, Logs::new(folder.logs()), &must_stop));
-        let ended = release_after_each_edit(&mut releaser, &mut ui, &must_stop, began);
+        let ended = release_after_each_edit(&mut releaser, &mut ui, began);
         must_stop.store(true, Ordering::SeqCst);
         ended
     });
@@ -83,42 +97,35 @@ fn stop_at_signals() -> Result<Arc<AtomicBool>, Trouble> {
     Ok(must_stop)
 }
 
-fn release_after_each_edit(
-    releaser: &mut Releaser<'_>,
-    ui: &mut Ui,
-    must_stop: &AtomicBool,
-    began: Instant,
-) -> Result<(), Trouble> {
-    let mut watch = Watch::new(releaser.project);
-    let (mut is_due, mut is_first, mut has_said_why_it_waits) = (true, true, false);
+fn release_after_each_edit(releaser: &mut Releaser<'_>, ui: &mut Ui, began: Instant) -> Result<(), Trouble> {
+    let (mut watch, mut down) = (Watch::new(releaser.project), releaser.clouds.down());
+    let (mut is_due, mut is_first, mut has_failed, mut has_said_why_it_waits) = (true, true, false, false);
 
-    while !must_stop.load(Ordering::SeqCst) {
+    while !releaser.must_stop.load(Ordering::SeqCst) {
         releaser.clouds.check()?;
         ui.check();
+
+        // The last release may have failed for the lack of a cloud that is back.
+        let has_cloud_returned = std::mem::replace(&mut down, releaser.clouds.down()).len() > down.len();
+        is_due |= has_cloud_returned && (has_failed || releaser.has_to_catch_up());
 
         if watch.has_changed() {
             // An editor or git may still be writing other files, so the release begins when a check finds nothing new.
             is_due = true;
-        } else if is_due && releaser.clouds.has_stores_down() {
+        } else if is_due && let Some(home) = releaser.home_that_is_down() {
             if !std::mem::replace(&mut has_said_why_it_waits, true) {
-                say("The release waits until all stores are up again.");
+                say(&format!("The release waits until {home}, the home cloud, is up again."));
             }
         } else if is_due {
-            (is_due, has_said_why_it_waits) = (false, false);
-            let edited = Instant::now();
+            let occasion = if is_first { Occasion::Start(began) } else { Occasion::Edit(Instant::now()) };
+            let released = releaser.release(&mut watch, ui, occasion);
+            (is_due, has_failed, has_said_why_it_waits) = (false, released.is_err(), false);
 
-            match releaser.release(&mut watch) {
-                Ok(release) => {
-                    ui.restart(&release.cli);
-                    match std::mem::take(&mut is_first) {
-                        true => release.introduce(ui.url(), releaser.clouds, began.elapsed()),
-                        false => release.announce(edited.elapsed()),
-                    }
-                    releaser.prune(release)?;
-                }
-                // Ctrl-C has also reached cargo.
-                Err(_) if must_stop.load(Ordering::SeqCst) => {}
+            match released {
+                Ok(()) => is_first = false,
                 Err(Failure::OfEmulators(trouble)) => return Err(trouble),
+                // Ctrl-C has also reached cargo.
+                Err(Failure::OfPackage(_)) if releaser.must_stop.load(Ordering::SeqCst) => {}
                 Err(Failure::OfPackage(trouble)) => {
                     say(trouble.lines().trim_end());
                     say(if is_first { "Waiting for an edit." } else { "The last release keeps running." });

@@ -1,49 +1,48 @@
-//! `cargo jointlambda init`: writes the names of a deployment into the settings of an existing package, or of a new stage.
+//! `cargo jointlambda init`: writes the names of a deployment into the settings of an existing package, or of a stage.
 
 use std::fs;
 
-use jointlambda_providers::Storage;
-use jointlambda_settings::{File, deploy::file_name, description::Lock};
+use jointlambda_settings::{description::Lock, stage};
 
-use super::{
-    folder::failed_to,
-    session::{refuse_databases, start_agent},
-};
+use super::args::DeploymentArgs;
 use crate::{
-    args::DeploymentArgs,
-    build::shown,
-    described::Described,
-    names, project,
-    settings::{self, Settings},
+    package::{
+        args::CompileArgs,
+        compile::Compilation,
+        described::Described,
+        names::{self, Draft},
+        project::{self, Project},
+        settings_file::{self, SettingsFile, read_text, table},
+    },
+    release::agent,
+    terminal::{failed_to, print, shown},
     trouble::Trouble,
 };
 
 /// Runs the command. It contacts no cloud, and keeps everything that the settings say already.
 pub(crate) fn run(args: &DeploymentArgs) -> Result<(), Trouble> {
     let project = project::find(&args.compile)?;
-    let stage = args.stage.as_deref();
-    let path = project.root.join(file_name(stage));
+    let (path, stage) = (settings_file::path(&project, &args.settings), args.settings.stage.as_deref());
+    let before = read_text(&path)?.unwrap_or_default();
+    let mut draft = Draft::new(&before).map_err(|trouble| trouble.about_settings(&path))?;
 
-    let before = settings::read(&path)?;
-    refuse_databases(&File::read(before.as_deref().unwrap_or_default())?)?;
-    let (_, _, described) = start_agent(&project, &args.compile, &path)?;
-
-    let random = crate::random_secret()?;
-    let mut text = Settings::complete(before.as_deref(), &described, &[], (&random, stage))?.text;
-    let file = File::read(&text)?;
-    refuse_databases(&file)?;
-
-    if !has_table(&text, "build") {
-        let providers = Vec::from_iter(described.all_declared().iter().map(|cloud| cloud.provider));
-        text += &names::build_section(&names::default_platforms(&providers));
+    let of_package = table(&settings_file::text_to_inherit(&project, &args.settings)?.unwrap_or_default())?;
+    for option in stage::missing(&table(&before)?, &of_package) {
+        draft.set(&option.path, &option.value);
     }
-    if file.deploy.is_none() {
-        text += &deploy_section(&described, &file, stage)?;
-    }
+
+    let described = describe(&project, args)?;
+    draft.add_stores(&described, stage)?;
+    let providers = Vec::from_iter(described.all_declared().iter().map(|cloud| cloud.provider));
+    draft.add_build(&names::default_platforms(&providers));
+    draft.add_state_bucket(&described, stage)?;
+
+    let settings = SettingsFile::with_text(&project, &args.settings, draft.text())?;
+    settings.for_workflow(&described)?;
 
     let mut written = Vec::new();
-    if before.as_ref() != Some(&text) {
-        fs::write(&path, text).map_err(|error| failed_to("write", &path, &error))?;
+    if before != settings.text {
+        fs::write(&path, &settings.text).map_err(|error| failed_to("write", &path, &error))?;
         written.push(shown(&path));
     }
     if let Some(Lock { path, first: Ok(text) }) = &described.lock {
@@ -51,34 +50,39 @@ pub(crate) fn run(args: &DeploymentArgs) -> Result<(), Trouble> {
         written.push(shown(path.as_ref()));
     }
 
-    let stage = stage.map(|stage| format!(" --stage {stage}")).unwrap_or_default();
-    let done = match written.is_empty() {
+    let mut lines = vec![match written.is_empty() {
         true => format!("{} has all names already.", shown(&path)),
         false => format!(
             "Wrote {}. Commit that, so that every checkout makes the same deployment.",
             written.join(" and ")
         ),
-    };
-    crate::print(&format!("{done}\nnext: cargo jointlambda deploy{stage}\n"))
+    }];
+    if of_package.contains_key("events") && settings.content.events.is_empty() {
+        lines.push(
+            "note: no event starts a run of this stage until you give it sections `[events.NAME]` of its own"
+                .to_owned(),
+        );
+    }
+
+    let next = if settings.has_workers() { "build" } else { "deploy" };
+    print(&format!("{}\nnext: cargo jointlambda {next}{}\n", lines.join("\n"), args.settings.flags()))
 }
 
-/// A new section `[deploy]`, with a state bucket on the home cloud.
-pub(super) fn deploy_section(
-    described: &Described,
-    file: &File,
-    stage: Option<&str>,
-) -> Result<String, Trouble> {
-    let declared = described.all_declared();
-    let home = &described.definition.clouds[described.definition.home].name;
-    let home = file.clouds.get(home).and_then(|section| section.same_as.as_ref()).unwrap_or(home);
+/// Asks the package's CLI, which `deploy` needs anyway. A package without one has a binary for a cloud to ask.
+fn describe(project: &Project, args: &DeploymentArgs) -> Result<Described, Trouble> {
+    let binary =
+        |compilation: Compilation| if args.compiled { Ok(compilation.path) } else { compilation.run() };
+    if project.cli.is_some() {
+        return agent::describe(&binary(Compilation::of_cli(project, &args.compile)?)?);
+    }
 
-    let home =
-        declared.iter().find(|cloud| cloud.name == home && cloud.provider.row().storage != Storage::Database);
-    let home = home.expect("the settings were checked, and have no database");
-    Ok(names::deploy_section(described.owner(), stage, home, &crate::random_secret()?))
-}
-
-/// Whether some valid settings have a table with this name, even an empty one.
-pub(super) fn has_table(text: &str, name: &str) -> bool {
-    text.trim_start_matches('\u{feff}').parse::<toml::Table>().is_ok_and(|all| all.contains_key(name))
+    let program = &project.programs[0];
+    let mut plain = CompileArgs::plain(None, None, args.compile.manifest_path.clone());
+    plain.features.clone_from(&args.compile.features);
+    Described::by(
+        &binary(Compilation::of(project, program, &plain)?)?,
+        &program.bin,
+        program.provider,
+        (None, None),
+    )
 }

@@ -9,12 +9,15 @@ use jointlambda_text::shell_word;
 use toml::Value;
 
 use crate::{
-    args::NewArgs,
-    ignored::{self, IGNORE_FILE},
-    names,
-    origin::{Origin, checkout},
-    platform::Provider,
-    print, settings,
+    commands::args::NewArgs,
+    package::{
+        names,
+        origin::{Origin, checkout},
+        platform::Provider,
+        settings,
+    },
+    render::ignored::{self, IGNORE_FILE},
+    terminal::print,
     trouble::Trouble,
 };
 
@@ -223,7 +226,7 @@ fn library(name: &str, providers: &[Provider]) -> String {
 
 /// The settings, with every name that a deployment needs. Those that must be unique in the world get random digits.
 fn settings_of(name: &str, providers: &[Provider]) -> Result<String, Trouble> {
-    let (workflow, random) = (workflow_of(name), crate::random_secret()?);
+    let (workflow, random) = (workflow_of(name), crate::digits::random_secret()?);
     let has_workers = providers.contains(&Provider::SERVER);
 
     let mut text = settings::header() + "deltas = true\n";
@@ -244,7 +247,7 @@ fn settings_of(name: &str, providers: &[Provider]) -> Result<String, Trouble> {
     for cloud in &declared {
         let section = match cloud.provider {
             Provider::SERVER => format!("database = \"postgres://jl_run@localhost/{}\"\n", database(name)),
-            _ => settings::written(&settings::fresh(&workflow, cloud, None, (&random, None))),
+            _ => settings::written(&settings::fresh(&workflow, cloud, &random, None)),
         };
         _ = write!(text, "\n[clouds.{}]\n{section}", cloud.name);
     }

@@ -5,9 +5,11 @@ use jointlambda_settings::description::OwnFunction;
 use serde_json::{Value, json};
 
 use crate::{
-    described::Described,
-    output::{Action, Change},
-    program::{Program, Programs, Workflow},
+    package::{
+        described::Described,
+        program::{Program, Programs, Workflow},
+    },
+    render::files::{Action, Change},
 };
 
 /// The deployment as JSON: for one cloud, or for all clouds that have programs.
@@ -140,9 +142,9 @@ pub(crate) fn deployed_text(report: &Value, programs: &Programs) -> String {
 
 pub(crate) fn heading(described: &Described) -> String {
     format!(
-        "{}, deployment {}, jointlambda {}\n\n",
+        "{}, version {}, jointlambda {}\n\n",
         described.workflow(),
-        described.deployment(),
+        described.short_deployment(),
         described.runtime_version
     )
 }

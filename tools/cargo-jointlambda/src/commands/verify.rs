@@ -1,5 +1,6 @@
 //! `cargo jointlambda verify`: compiles the package `tools/verify` for the user's regions, and hands over to its
-//! binary. That one has the SDKs of the clouds, which take minutes to compile, and so are not in this tool.
+//! driver. The driver has the SDKs of the clouds, which take minutes to compile, and so are not in this tool. It calls this tool
+//! again for `init`, `deploy` and `destroy`.
 
 use std::{
     env,
@@ -8,16 +9,19 @@ use std::{
 };
 
 use crate::{
-    args::VerifyArgs,
-    compile::cargo,
-    origin::{checkout, own_sources},
-    platform::{Provider, platform_with},
-    rebuild::install_zigbuild,
+    commands::args::VerifyArgs,
+    package::{
+        compile::cargo,
+        origin::{checkout, own_sources},
+        platform::{Provider, platform_with},
+        rebuild::install_zigbuild,
+    },
     trouble::Trouble,
 };
 
-/// The name of the package, and of the binary that does the work.
 const PACKAGE: &str = "jointlambda-verify";
+/// The binary of that package which does the work.
+const DRIVER: &str = "jointlambda-verify-driver";
 
 /// Runs the command.
 pub(crate) fn run(args: &VerifyArgs) -> Result<(), Trouble> {
@@ -25,6 +29,7 @@ pub(crate) fn run(args: &VerifyArgs) -> Result<(), Trouble> {
     let checkout =
         checkout.map_err(|trouble| trouble.hint("name a checkout of jointlambda with `--path DIR`"))?;
     let manifest = checkout.join("tools/verify/Cargo.toml");
+
     let clouds = [(Provider::AWS, &args.aws), (Provider::ALIYUN, &args.aliyun)];
     let clouds: Vec<_> =
         clouds.into_iter().filter_map(|(provider, region)| Some((provider, region.as_ref()?))).collect();
@@ -32,50 +37,52 @@ pub(crate) fn run(args: &VerifyArgs) -> Result<(), Trouble> {
 
     let target = env::var_os("CARGO_TARGET_DIR").map_or_else(|| args.out.join("target"), Into::into);
     let target = path::absolute(target).map_err(|error| Trouble::of("find the current directory", &error))?;
+
     // Regions are constants of a workflow, so its build script reads them.
     let regions = clouds
         .iter()
         .map(|(provider, region)| (format!("VERIFY_{}_REGION", provider.id().to_uppercase()), region));
-    let features = clouds.iter().map(|(provider, _)| provider.id()).collect::<Vec<_>>().join(",");
     if !args.compiled {
+        let features = clouds.iter().map(|(provider, _)| provider.id()).collect::<Vec<_>>().join(",");
         let mut compile = cargo();
-        compile.args(["build", "--locked", "--bin", PACKAGE, "--features", &format!("driver,{features}")]);
+        compile.args(["build", "--locked", "--bin", DRIVER, "--features", &format!("driver,{features}")]);
         compile.arg("--manifest-path").arg(&manifest).envs(regions.clone()).env("CARGO_TARGET_DIR", &target);
         if !compile.status().map_err(|error| Trouble::of("start cargo", &error))?.success() {
             return Err(
-                Trouble::new(format!("`{PACKAGE}` failed to compile")).hint("cargo's messages are above")
+                Trouble::new(format!("`{DRIVER}` failed to compile")).hint("cargo's messages are above")
             );
         }
     }
 
-    let mut driver = Command::new(target.join("debug").join(PACKAGE));
+    let mut driver = Command::new(target.join("debug").join(DRIVER));
     driver.envs(regions).env("CARGO_TARGET_DIR", &target);
     driver.args(clouds.iter().map(|(provider, region)| format!("--cloud={provider}:{region}")));
-    driver
-        .arg("--out")
-        .arg(&args.out)
-        .arg("--terraform")
-        .arg(&args.terraform)
-        .args(args.yes.then_some("--yes"));
-    driver.arg("--").arg(env::current_exe().map_err(|error| Trouble::of("find this tool", &error))?);
-    driver.args([
-        "build",
-        "--temporary",
-        "--locked",
-        "--package",
-        PACKAGE,
-        "--features",
-        &features,
-        "--profile",
-        &args.profile,
-    ]);
-    driver.arg("--manifest-path").arg(&manifest);
+    driver.arg("--out").arg(&args.out).arg("--terraform").arg(&args.terraform);
+    driver.args(args.yes.then_some("--yes"));
+    driver.arg("--tool").arg(env::current_exe().map_err(|error| Trouble::of("find this tool", &error))?);
+
+    // Plain cargo compiles for the processor of this machine.
+    let is_for_arm = args.no_zigbuild && env::consts::ARCH == "aarch64";
+    driver.args(["--architecture", if is_for_arm { "arm64" } else { "x86_64" }]);
     driver.args(["--runtime", platform_with(Provider::ALIYUN, args.runtime)?.runtime]);
-    driver.args((!args.no_zigbuild).then_some("--zigbuild")).args(args.compiled.then_some("--compiled"));
-    if let [(provider, _)] = clouds[..] {
-        driver.args(["--bin", &format!("{PACKAGE}-{provider}")]);
-    }
+
+    driver.arg("--").arg("--manifest-path").arg(&manifest).args(compile_flags(args));
     Err(hand_over(driver))
+}
+
+/// The flags with which `init`, `deploy` and `destroy` compile the package.
+fn compile_flags(args: &VerifyArgs) -> Vec<String> {
+    let mut flags =
+        Vec::from(["--locked", "--package", PACKAGE, "--profile", &args.profile].map(str::to_owned));
+    flags.extend(args.compiled.then(|| "--compiled".to_owned()));
+
+    if !args.no_zigbuild {
+        flags.push("--zigbuild".to_owned());
+    } else if !args.compiled && cfg!(target_os = "linux") {
+        // Without a target, `deploy` would decide by itself whether it needs `cargo zigbuild`.
+        flags.push(format!("--target={}-unknown-linux-gnu", env::consts::ARCH));
+    }
+    flags
 }
 
 /// Checks that the other tools are installed, before a build of minutes.

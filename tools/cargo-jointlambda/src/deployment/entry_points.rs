@@ -1,85 +1,94 @@
-//! Keeps a build from cutting off the requests and events that start runs.
+//! The functions that others call, and the changes to them that would lose events.
 
-use std::{collections::BTreeMap, path::Path};
+use std::collections::BTreeMap;
 
-use jointlambda_settings::{EventSection, EventSource, File};
+use jointlambda_settings::{EventSource, FILE, File, agent::Queue};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::modules::module_in;
-use crate::{
-    deployments::Earlier,
-    program::Programs,
-    settings::{self, FILE},
-    terraform::root::Entry,
-    trouble::Trouble,
-};
+use super::{Arguments, Deployment, Inputs, Module};
+use crate::{package::described::Entrance, trouble::Trouble};
+
+/// A function that others call. Its module has no version in its name, so a release updates it in place, and its URL or ARN stays.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EntryPoint {
+    pub(crate) workflow: String,
+    pub(crate) region: String,
+    /// The id of the version whose binary it runs.
+    pub(crate) version: String,
+    /// The call of its module.
+    pub(crate) call: Arguments,
+    pub(crate) inputs: Inputs,
+    /// The queue in which its events wait.
+    pub(crate) queue: Option<Queue>,
+    /// The sources of those events, by the names of their sections.
+    pub(crate) sources: BTreeMap<String, EventSource>,
+}
 
 /// The sources of events, by the name and the workflow of their section. Those two are the address of a trigger.
-type Sections = BTreeMap<(String, Option<String>), EventSource>;
+type Sections<'d> = BTreeMap<(&'d String, &'d String), &'d EventSource>;
 
-/// Whether the HTTP API or the function for events starts runs on a deployment, by the root that was built last. After a rollback
-/// they do, although the functions of the current deployment exist already.
-pub(super) fn lead_to(folder: &Path, entry: &Entry) -> bool {
-    let root = module_in(folder);
-    let functions = format!("module.functions-{}-", entry.short());
-
-    let calls = root["module"].as_object().into_iter().flatten();
-    calls.filter_map(|(_, call)| call["depends_on"][0].as_str()).any(|module| module.starts_with(&functions))
+impl EntryPoint {
+    /// The sources of a workflow's events in some settings.
+    pub(crate) fn sources_in(settings: &File, workflow: &str) -> BTreeMap<String, EventSource> {
+        let own = settings
+            .events
+            .iter()
+            .filter(|(_, section)| section.workflow.as_ref().is_none_or(|name| name == workflow));
+        own.map(|(name, section)| (name.clone(), section.source.clone())).collect()
+    }
 }
 
-/// Refuses settings in which a section takes over the source of another. Terraform would remove one trigger while it adds the other,
-/// and nothing keeps the events in between.
-pub(crate) fn check_renaming(programs: &Programs, out: &Path) -> Result<(), Trouble> {
-    let first = &programs.workflows[0];
-    let now =
-        sections(File::read(&first.settings.text)?, first.described.first().map(|one| &one.definition.name));
+impl Deployment {
+    /// The functions for events that an `earlier` deployment has, and this one lacks. Their queues go with them.
+    pub(crate) fn lost_queues<'e>(&self, earlier: &'e Deployment) -> impl Iterator<Item = &'e EntryPoint> {
+        let stays = |module: &Module| self.entry_points(Entrance::Events).any(|(own, _)| own == module);
+        earlier.entry_points(Entrance::Events).filter(move |(module, _)| !stays(module)).map(|(_, lost)| lost)
+    }
 
-    for program in &programs.programs {
-        let folder = out.join(program.provider.id());
-        let root = module_in(&folder);
-        let earlier_workflow =
-            root["output"]["events"]["value"].as_object().and_then(|all| all.keys().next());
+    /// Refuses settings in which a section takes over the source of another. Terraform would remove one trigger while it adds the
+    /// other, and nothing keeps the events in between.
+    pub(crate) fn check_sources(&self, earlier: &Deployment) -> Result<(), Trouble> {
+        let (before, now) = (earlier.sections(), self.sections());
+        let Some((old, new)) = takeover(&before, &now) else { return Ok(()) };
 
-        for entry in Earlier::read(&folder, "")?
-            .others
-            .iter()
-            .filter(|entry| earlier_workflow.is_some() && lead_to(&folder, entry))
-        {
-            let text = settings::read(&folder.join(entry.short()).join(FILE))?;
-            let Some(before) = text.and_then(|text| File::read(&text).ok()) else { continue };
+        Err(Trouble::new(format!(
+            "`[events.{new}]` in {FILE} would take over events of `[events.{old}]`, and those during that `apply` would start no run"
+        ))
+        .hint(
+            "keep the section's name and workflow; on AWS, and within one workflow, you can apply both sections, and then remove \
+             the old one; otherwise stop the senders, let the queue drain, and pass `--force`",
+        ))
+    }
 
-            let before = sections(before, earlier_workflow);
-            let Some((old, new)) = takeover(&before, &now) else { continue };
+    /// Removes each function for signals whose URL no version hands out.
+    pub(crate) fn remove_unused_signals(&mut self) {
+        let functions = self.live().flat_map(|version| &version.functions);
+        let used: Vec<_> = functions.filter_map(|functions| functions.signals.clone()).collect();
 
-            return Err(Trouble::new(format!(
-                "`[events.{new}]` in {FILE} would take over events of `[events.{old}]`, and those during that `apply` would start no run"
-            ))
-            .hint(
-                "keep the section's name and workflow; on AWS, and within one workflow, you can apply both sections, and then remove \
-                 the old one; otherwise stop the senders, let the queue drain, and pass `--force`",
-            ));
+        for root in self.roots.values_mut() {
+            root.entry_points
+                .retain(|module, _| module.entrance() != Some(Entrance::Signals) || used.contains(module));
         }
     }
-    Ok(())
-}
 
-/// The sections of some settings, each with its workflow. Only a program with one workflow may leave that out.
-fn sections(file: File, only_workflow: Option<&String>) -> Sections {
-    let named = |(name, section): (String, EventSection)| {
-        ((name, section.workflow.or_else(|| only_workflow.cloned())), section.source)
-    };
-    file.events.into_iter().map(named).collect()
+    fn sections(&self) -> Sections<'_> {
+        let each = self.entry_points(Entrance::Events).flat_map(|(_, entry_point)| {
+            entry_point.sources.iter().map(|(name, source)| ((name, &entry_point.workflow), source))
+        });
+        each.collect()
+    }
 }
 
 /// The names of a section that loses events, and of another that gains some of them.
-fn takeover<'s>(before: &'s Sections, now: &'s Sections) -> Option<(&'s String, &'s String)> {
-    let beyond = |these: &'s Sections, those: &'s Sections| {
+fn takeover<'s>(before: &'s Sections<'s>, now: &'s Sections<'s>) -> Option<(&'s String, &'s String)> {
+    let beyond = |these: &'s Sections<'s>, those: &'s Sections<'s>| {
         these.iter().filter(move |(key, source)| !those.get(key).is_some_and(|other| covers(other, source)))
     };
 
     beyond(before, now).find_map(|(old, lost)| {
         let taker = beyond(now, before).find(|(new, gained)| *new != old && may_overlap(lost, gained));
-        taker.map(|(new, _)| (&old.0, &new.0))
+        taker.map(|(new, _)| (old.0, new.0))
     })
 }
 

@@ -1,219 +1,169 @@
-//! The deployments that are already in the output folder. Earlier ones stay beside the new one, so that runs
-//! in flight can end. The new one may also have been built before.
+//! The stores of a deployment. A store keeps its module for good, so that Terraform never replaces a table or a bucket.
 
-use std::{fs, path::Path};
+use std::collections::BTreeSet;
 
-use serde_json::{Map, Value};
+use jointlambda_settings::FILE;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
+use super::{Arguments, Deployment, Module};
 use crate::{
-    settings::{self, FILE},
-    terraform::root::Entry,
+    package::{described::short, platform::Provider},
     trouble::Trouble,
 };
 
-/// A deployment's entry in the root module, beside its functions.
-pub(crate) const ENTRY_FILE: &str = "deployment.json";
-
-/// The deployments of one provider.
-#[derive(Debug, Default)]
-pub(crate) struct Earlier {
-    /// The deployment that is being built, as it was built before.
-    pub(crate) own: Option<Entry>,
-    /// All other deployments, ordered by name.
-    pub(crate) others: Vec<Entry>,
+/// A table and a bucket.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Store {
+    pub(crate) region: String,
+    /// The arguments of its module that come from the settings.
+    pub(crate) arguments: Arguments,
 }
 
-impl Earlier {
-    /// Reads the deployments in a folder. `deployment` is the one that is being built.
-    pub(crate) fn read(folder: &Path, deployment: &str) -> Result<Self, Trouble> {
-        let mut earlier = Earlier::default();
-        let Ok(folders) = fs::read_dir(folder) else { return Ok(earlier) };
-        let folders = folders.flatten().map(|folder| folder.path()).filter(|path| path.is_dir());
-        for path in folders.map(|folder| folder.join(ENTRY_FILE)) {
-            let Some(text) = settings::read(&path)? else { continue };
-            let entry: Entry = serde_json::from_str(&text).map_err(|error| {
-                Trouble::of(format!("read {}", path.display()), &error)
-                    .hint("restore it; without it the functions of that deployment would be destroyed")
-            })?;
-            if entry.id() == deployment {
-                earlier.own = Some(entry);
-            } else {
-                earlier.others.push(entry);
+/// Whether a version may take the place of a store that has other names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Replacing {
+    #[default]
+    Refused,
+    /// No other version stays, and open runs do not matter.
+    Allowed,
+}
+
+impl Store {
+    /// The name of the table. On Alibaba Cloud it is unique only together with that of its instance.
+    pub(crate) fn table(&self) -> String {
+        match self.text("instance") {
+            "" => self.text("table").to_owned(),
+            instance => format!("{instance}/{}", self.text("table")),
+        }
+    }
+
+    pub(crate) fn bucket(&self) -> &str {
+        self.text("bucket")
+    }
+
+    /// After how many days the bucket removes an object.
+    pub(crate) fn object_days(&self) -> Option<u64> {
+        self.arguments.get("object_days")?.as_u64()
+    }
+
+    fn names(&self) -> [(&'static str, String); 3] {
+        [
+            ("table", self.table()),
+            ("bucket", self.bucket().to_owned()),
+            ("instance", self.text("instance").to_owned()),
+        ]
+    }
+
+    fn text(&self, argument: &str) -> &str {
+        self.arguments.get(argument).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    /// Of two numbers, such as the retention, the larger one counts, because the store has the runs of both versions.
+    fn merge(&mut self, later: Store) {
+        for (name, value) in later.arguments {
+            let earlier = self.arguments.get(&name).and_then(Value::as_u64);
+            if earlier.zip(value.as_u64()).is_none_or(|(earlier, value)| earlier < value) {
+                self.arguments.insert(name, value);
             }
         }
-        earlier.others.sort_by(|a, b| a.id().cmp(b.id()));
-        Ok(earlier)
+    }
+}
+
+impl Deployment {
+    /// Adds the store that the version with an `id` has on a `cloud`, unless it is there already. Returns its module.
+    pub(crate) fn add_store(
+        &mut self,
+        provider: Provider,
+        id: &str,
+        cloud: &str,
+        store: Store,
+        replacing: Replacing,
+    ) -> Result<Module, Trouble> {
+        let module = self.module_for(provider, id, cloud, &store, replacing)?;
+
+        let root = self.roots.entry(provider).or_default();
+        root.pruned.remove(&module);
+        root.stores.entry(module.clone()).or_insert_with(|| store.clone()).merge(store);
+        Ok(module)
     }
 
-    /// Adds the deployments that this build has already made for other workflows.
-    pub(crate) fn beside(mut self, built: &[Entry]) -> Self {
-        self.others.retain(|other| built.iter().all(|entry| entry.id() != other.id()));
-        self.others.extend(built.iter().cloned());
-        self
+    /// Lets the versions that are added next decide alone how long data is kept.
+    pub(crate) fn forget_retention(&mut self) {
+        for store in self.roots.values_mut().flat_map(|root| root.stores.values_mut()) {
+            store.arguments.retain(|_, value| !value.is_u64());
+        }
     }
 
-    /// The arguments for the store in `region` when this deployment was built before.
-    pub(crate) fn own_store(&self, region: &str) -> Option<&Map<String, Value>> {
-        self.own.as_ref()?.regions.get(region).map(|own| &own.store)
+    /// The stores on a provider that no version uses.
+    pub(crate) fn unused_stores(&self, provider: Provider) -> BTreeSet<Module> {
+        let all = self.roots.get(&provider).into_iter().flat_map(|root| root.stores.keys());
+        let is_used =
+            |module: &Module| self.functions_on(provider).any(|(_, functions)| functions.store == *module);
+        all.filter(|module| !is_used(module)).cloned().collect()
     }
 
-    /// The module of the store in `region` when this deployment was built before.
-    pub(crate) fn own_module(&self, region: &str) -> Option<String> {
-        Some(self.own.as_ref()?.regions.get(region)?.store_module(region))
+    pub(crate) fn remove_unused_stores(&mut self) {
+        for provider in Vec::from_iter(self.roots.keys().copied()) {
+            let unused = self.unused_stores(provider);
+            let root = self.roots.entry(provider).or_default();
+            root.stores.retain(|module, _| !unused.contains(module));
+            root.pruned.extend(unused);
+        }
     }
 
-    /// The module for a deployment's store in `region`; `call` is the call of that module. If an earlier
-    /// deployment has the same store, both share its module, so that nothing is created twice. Otherwise the
-    /// store gets its own module, and the earlier deployment keeps its rows. `prune` says that no other
-    /// deployment stays, and that open runs do not matter.
-    pub(crate) fn store_module(
+    fn module_for(
         &self,
-        short: &str,
-        (cloud, region): (&str, &str),
-        call: &Map<String, Value>,
-        prune: bool,
-    ) -> Result<String, Trouble> {
-        let wanted = store_names(call);
-        let stores = || self.others.iter().filter_map(|entry| Some((entry, entry.regions.get(region)?)));
-        if let Some((_, same)) = stores().find(|(_, other)| store_names(&other.store) == wanted) {
-            return Ok(same.store_module(region));
+        provider: Provider,
+        id: &str,
+        cloud: &str,
+        wanted: &Store,
+        replacing: Replacing,
+    ) -> Result<Module, Trouble> {
+        let all = self.roots.get(&provider).into_iter().flat_map(|root| &root.stores);
+        let in_region: Vec<_> = all.filter(|(_, store)| store.region == wanted.region).collect();
+        if let Some((module, _)) = in_region.iter().find(|(_, store)| store.names() == wanted.names()) {
+            return Ok((*module).clone());
         }
-        let own = self.own.iter().find_map(|own| own.regions.get(region));
-        if prune {
-            return Ok(own.map_or_else(|| format!("store-{region}"), |own| own.store_module(region)));
-        }
-        // The table is the same, or this would be another deployment.
-        if let Some(own) = own
-            && let (old, new) = (bucket(&own.store), bucket(call))
-            && old != new
-        {
-            return Err(Trouble::new(format!(
-                "`[clouds.{cloud}]` in {FILE} has the bucket `{new}`, and this deployment has `{old}`, where \
-                 runs in flight have their large values"
-            ))
-            .hint(format!(
-                "write `{old}` again; or, when no run is open any more, apply with `-var keep_data=false`, and pass \
-                 `--prune --force`, which also removes the old bucket"
-            )));
-        }
-        for (entry, other) in stores() {
-            let shared =
-                wanted.iter().zip(store_names(&other.store)).find(|(a, b)| **a == *b && !a.1.is_empty());
-            if let Some(((key, name), _)) = shared {
-                return Err(Trouble::new(format!(
-                    "`[clouds.{cloud}]` in {FILE} uses the {key} `{name}`, which is part of the store of the earlier \
-                     deployment {}; the new store differs from that one",
-                    entry.short()
-                ))
-                .hint(
-                    "a new table needs a bucket, and on Alibaba Cloud an instance, of its own; or, when no run of that \
-                     deployment is open any more, apply with `-var keep_data=false`, and pass `--prune --force`",
-                ));
+
+        // A version that is there already has the same table, or it would be another version.
+        let version = self.versions.get(id).filter(|version| version.is_live());
+        let own = version.and_then(|version| version.functions_in(provider, &wanted.region));
+        let own = in_region.iter().find(|(module, _)| own.is_some_and(|own| own.store == **module));
+
+        match (own, replacing) {
+            (Some((module, _)), Replacing::Allowed) => return Ok((*module).clone()),
+            (Some((_, store)), Replacing::Refused) => return Err(changed_bucket(cloud, store, wanted)),
+            (None, Replacing::Allowed) => {}
+            (None, Replacing::Refused) => {
+                in_region.iter().try_for_each(|(_, store)| check_apart(cloud, store, wanted))?
             }
         }
-        Ok(match own {
-            Some(own) => own.store_module(region),
-            None if stores().next().is_some() => format!("store-{region}-{short}"),
-            None => format!("store-{region}"),
-        })
+
+        Ok(Module::Store(match in_region.is_empty() {
+            true => wanted.region.clone(),
+            false => format!("{}-{}", wanted.region, short(id)),
+        }))
     }
 }
 
-fn bucket(call: &Map<String, Value>) -> &str {
-    call.get("bucket").and_then(Value::as_str).unwrap_or_default()
+fn changed_bucket(cloud: &str, deployed: &Store, wanted: &Store) -> Trouble {
+    let (old, new) = (deployed.bucket(), wanted.bucket());
+    Trouble::new(format!(
+        "`[clouds.{cloud}]` in {FILE} has the bucket `{new}`, and this version has `{old}`, where open runs have their large values"
+    ))
+    .hint(format!("write `{old}` again, or move to a new `table` too"))
 }
 
-/// Whether two calls of a module are for the same store.
-pub(crate) fn is_one_store(a: &Map<String, Value>, b: &Map<String, Value>) -> bool {
-    store_names(a) == store_names(b)
-}
+fn check_apart(cloud: &str, deployed: &Store, wanted: &Store) -> Result<(), Trouble> {
+    let mut names = wanted.names().into_iter().zip(deployed.names());
+    let Some(((key, name), _)) = names.find(|(own, other)| own == other && !own.1.is_empty()) else {
+        return Ok(());
+    };
 
-/// The names that identify a store. On AWS there is no instance; elsewhere a table's name is unique only
-/// within its instance.
-fn store_names(call: &Map<String, Value>) -> [(&'static str, String); 3] {
-    let get = |key: &str| call.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let instance = get("instance");
-    let table = if instance.is_empty() { get("table") } else { format!("{instance}/{}", get("table")) };
-    [("table", table), ("bucket", get("bucket")), ("instance", instance)]
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::terraform::root::Region;
-
-    const REGION: (&str, &str) = ("AWS", "us-east-1");
-
-    fn store(instance: &str, table: &str, bucket: &str) -> Map<String, Value> {
-        match json!({ "instance": instance, "table": table, "bucket": bucket }) {
-            Value::Object(store) => store,
-            other => unreachable!("not an object: {other}"),
-        }
-    }
-
-    fn entry(deployment: &str, store: Map<String, Value>, store_module: Option<&str>) -> Entry {
-        let region = Region {
-            cloud: REGION.0.into(),
-            store,
-            store_module: store_module.map(str::to_owned),
-            functions: Map::new(),
-            has_callbacks: false,
-        };
-        Entry {
-            deployment: Some(deployment.into()),
-            definition: "0".repeat(16),
-            home: None,
-            homes: Default::default(),
-            scheduled: Vec::new(),
-            regions: [(REGION.1.to_owned(), region)].into(),
-            signals: None,
-        }
-    }
-
-    #[test]
-    fn a_store_stays_what_it_is_called() {
-        let (old, new) = (store("", "t", "b"), store("", "u", "c"));
-        let name = |earlier: &Earlier, store| earlier.store_module("22222222", REGION, store, false).unwrap();
-        let mut earlier = Earlier::default();
-        assert_eq!(name(&earlier, &old), "store-us-east-1");
-        earlier.others.push(entry("1111111100000000", old.clone(), None));
-        assert_eq!(name(&earlier, &old), "store-us-east-1", "it is the same store");
-        assert_eq!(name(&earlier, &new), "store-us-east-1-22222222", "the old one stays beside it");
-        // Once a store's module has a name, it keeps it, even after the old store is gone.
-        let named = entry("2222222200000000", new.clone(), Some("store-us-east-1-22222222"));
-        earlier.own = Some(named.clone());
-        earlier.others.clear();
-        assert_eq!(name(&earlier, &new), "store-us-east-1-22222222");
-        let later = Earlier { own: None, others: vec![named] };
-        let of_third = |store| later.store_module("33333333", REGION, store, false).unwrap();
-        assert_eq!(of_third(&new), "store-us-east-1-22222222");
-        assert_eq!(of_third(&old), "store-us-east-1-33333333");
-    }
-
-    #[test]
-    fn a_bucket_does_not_change_under_runs_in_flight() {
-        let own = entry("2222222200000000", store("", "t", "b"), None);
-        let earlier = Earlier { own: Some(own), others: Vec::new() };
-        let module = |bucket, prune| earlier.store_module("22222222", REGION, &store("", "t", bucket), prune);
-        let why = module("c", false).unwrap_err().lines();
-        assert!(why.contains("has the bucket `c`, and this deployment has `b`"), "{why}");
-        assert!(why.contains("hint: write `b` again"), "{why}");
-        assert!(module("b", false).is_ok() && module("c", true).is_ok());
-    }
-
-    #[test]
-    fn a_new_table_needs_a_bucket_and_an_instance_of_its_own() {
-        let earlier =
-            Earlier { own: None, others: vec![entry("1111111100000000", store("i", "t", "b"), None)] };
-        let refused = |store| earlier.store_module("22222222", REGION, &store, false).unwrap_err().lines();
-        let why = refused(store("j", "u", "b"));
-        assert!(why.contains("uses the bucket `b`, which is part of the store of the earlier"), "{why}");
-        assert!(why.contains("hint: a new table needs a bucket"), "{why}");
-        assert!(refused(store("i", "u", "c")).contains("uses the instance `i`"));
-        assert!(refused(store("i", "t", "c")).contains("uses the table `i/t`"), "another bucket");
-        assert!(earlier.store_module("22222222", REGION, &store("j", "t", "c"), false).is_ok());
-        assert!(earlier.store_module("22222222", REGION, &store("j", "u", "b"), true).is_ok(), "it goes");
-    }
+    Err(Trouble::new(format!(
+        "`[clouds.{cloud}]` in {FILE} uses the {key} `{name}`, which is part of the store of an earlier version; the new store \
+         differs from that one"
+    ))
+    .hint("a new table needs a bucket, and on Alibaba Cloud an instance, of its own"))
 }

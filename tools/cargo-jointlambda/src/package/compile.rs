@@ -14,10 +14,12 @@ use jointlambda_providers::Storage;
 use serde::Serialize;
 
 use crate::{
-    args::CompileArgs,
-    platform::{Platform, Provider, Version, platform_with},
-    project::{Program, Project},
-    rebuild::{Rebuild, install_zigbuild},
+    package::{
+        args::CompileArgs,
+        platform::{Platform, Provider, Version, platform_with},
+        project::{Program, Project},
+        rebuild::{Rebuild, install_zigbuild},
+    },
     trouble::Trouble,
 };
 
@@ -318,16 +320,12 @@ mod tests {
 
     #[test]
     fn another_system_needs_a_target() {
-        use clap::Parser as _;
-
-        use crate::args::{Cli, Command};
-
         let check = |os, words: &[&str]| {
-            let Command::Build(args) = Cli::parse_from([&["tool"], words].concat()).command else {
-                unreachable!()
-            };
+            let mut args = CompileArgs::default();
+            args.zigbuild = words.contains(&"--zigbuild");
+
             let rebuild = Rebuild::of(words.iter().map(|word| (*word).to_owned()));
-            check_host(os, &args.compile, crate::platform::platform(Provider::AWS).unwrap(), &rebuild)
+            check_host(os, &args, crate::package::platform::platform(Provider::AWS).unwrap(), &rebuild)
         };
         let refused = check("macos", &["build", "--out", "deploy"]).unwrap_err().lines();
         assert!(refused.contains("`cargo jointlambda build --out deploy --zigbuild`"), "{refused}");

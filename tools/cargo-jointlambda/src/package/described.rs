@@ -21,8 +21,10 @@ use jointlambda_settings::description::{Cloud, Description, Fused};
 pub(crate) use jointlambda_settings::description::{Function, OwnFunction};
 
 use crate::{
-    platform::{Provider, platform},
-    settings::{FILE, Settings},
+    package::{
+        platform::{Provider, platform},
+        settings::{FILE, Settings},
+    },
     trouble::Trouble,
 };
 
@@ -40,6 +42,36 @@ pub(crate) struct Described {
     same: BTreeMap<String, String>,
     /// The provider of each cloud in this deployment. A cloud of any provider may be a server here.
     providers: BTreeMap<String, Provider>,
+}
+
+/// A function that others call: the HTTP API, the function for events, or the function for signals.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Entrance {
+    Http,
+    Events,
+    Signals,
+}
+
+impl Entrance {
+    pub(crate) const ALL: [Entrance; 3] = [Entrance::Http, Entrance::Events, Entrance::Signals];
+
+    /// The key in `#[workflow(…)]` that asks for it. Its module is named after that.
+    pub(crate) fn key(self) -> &'static str {
+        match self {
+            Entrance::Http => "http",
+            Entrance::Events => "events",
+            Entrance::Signals => "callbacks",
+        }
+    }
+
+    /// Its function, if the workflow has it on this cloud.
+    pub(crate) fn on<'d>(self, described: &'d Described, cloud: &str) -> Option<&'d OwnFunction> {
+        match self {
+            Entrance::Http => described.http_on(cloud),
+            Entrance::Events => described.events_on(cloud),
+            Entrance::Signals => described.signals_on(cloud),
+        }
+    }
 }
 
 impl ops::Deref for Described {
@@ -323,7 +355,7 @@ impl Described {
         self.lasting_callbacks.as_ref().filter(|_| self.is_home(cloud))
     }
 
-    /// The same description for a version that needs no URL for signals of its own, because no earlier release has deployed it.
+    /// The same description without a URL for signals of the version's own, which only Serverless Devs deploys.
     pub(crate) fn without_own_url(mut self) -> Self {
         if self.lasting_callbacks.is_some() {
             self.callbacks = None;

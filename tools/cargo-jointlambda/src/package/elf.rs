@@ -9,8 +9,10 @@ use object::{
 use serde::Serialize;
 
 use crate::{
-    platform::{Architecture, Platform, Version},
-    rebuild::Rebuild,
+    package::{
+        platform::{Architecture, Platform, Version},
+        rebuild::Rebuild,
+    },
     trouble::{Trouble, quoted},
 };
 
@@ -145,7 +147,7 @@ pub(crate) fn unknown_libraries<'a>(needs: &'a Needs, platform: &Platform) -> Ve
 #[cfg(all(test, target_os = "linux", target_env = "gnu"))]
 mod tests {
     use super::*;
-    use crate::platform::Provider;
+    use crate::package::platform::Provider;
 
     const THIS: &str = "cargo jointlambda build";
 
@@ -160,7 +162,7 @@ mod tests {
     fn platform() -> Platform {
         Platform {
             glibc: Version(2, 99),
-            ..*Box::leak(Box::new(copy(crate::platform::platform(Provider::AWS).unwrap())))
+            ..*Box::leak(Box::new(copy(crate::package::platform::platform(Provider::AWS).unwrap())))
         }
     }
 

@@ -1,4 +1,4 @@
-//! The sections of the settings that `new` and `init` write once, so that `deploy` never has to invent a name.
+//! The names and the sections that `new` and `init` write into the settings once, so that no other command has to invent a name.
 
 use jointlambda_providers::Storage;
 use jointlambda_settings::{
@@ -6,7 +6,131 @@ use jointlambda_settings::{
     deploy::{Architecture, BuildSection, Runtime},
 };
 
-use crate::{described::with_hyphens, platform::Provider, settings};
+use toml_edit::{DocumentMut, Item, Table, TableLike};
+
+use crate::{
+    digits::random_secret,
+    package::{
+        described::{Described, with_hyphens},
+        platform::{Provider, has_terraform},
+        settings,
+        settings_file::table,
+    },
+    trouble::Trouble,
+};
+
+/// A settings file that is being completed. Whatever the user has written stays as it is.
+pub(crate) struct Draft {
+    /// The comment with which a new file begins.
+    header: String,
+    document: DocumentMut,
+}
+
+impl Draft {
+    pub(crate) fn new(text: &str) -> Result<Self, Trouble> {
+        table(text)?;
+        let header = if text.is_empty() { settings::header() } else { String::new() };
+        Ok(Draft { header, document: text.parse().expect("the text is TOML") })
+    }
+
+    pub(crate) fn text(&self) -> String {
+        format!("{}{}", self.header, self.document)
+    }
+
+    /// Gives an option a value, and creates the tables around it.
+    pub(crate) fn set(&mut self, path: &[impl AsRef<str>], value: &toml::Value) {
+        let (key, tables) = path.split_last().expect("an option has a key");
+        let mut table: &mut dyn TableLike = self.document.as_table_mut();
+
+        for name in tables.iter().map(AsRef::as_ref) {
+            if !table.contains_key(name) {
+                let mut new = Table::new();
+                new.set_implicit(true);
+                table.insert(name, Item::Table(new));
+            }
+            // The check of the settings names a value that stands in the place of a table.
+            let Some(inner) = table.get_mut(name).and_then(Item::as_table_like_mut) else { return };
+            table = inner;
+        }
+        table.insert(key.as_ref(), Item::Value(value.to_string().parse().expect("it is a value of TOML")));
+    }
+
+    /// Names the stores of each cloud that has none.
+    pub(crate) fn add_stores(&mut self, described: &Described, stage: Option<&str>) -> Result<(), Trouble> {
+        let (random, written) = (random_secret()?, table(&self.text())?);
+        let sections =
+            written.get("clouds").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::values);
+        let stage = stage.or(sections.filter_map(|section| section.get("stage")?.as_str()).next());
+
+        for cloud in described.all_declared() {
+            let has = |key: &str| self.has(&["clouds", cloud.name, key]);
+            if has("same_as") || has("table") && has("bucket") {
+                continue;
+            }
+
+            let mut fresh =
+                table(&settings::written(&settings::fresh(described.owner(), &cloud, &random, stage)))?;
+            fresh.retain(|key, _| !has(key) && (key == "stage" || !has("database")));
+            for (key, value) in fresh {
+                self.set(&["clouds", cloud.name, &key], &value);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the section `[build]`, unless the file has one.
+    pub(crate) fn add_build(&mut self, platforms: &BuildSection) {
+        if !self.has(&["build"]) && *platforms != BuildSection::default() {
+            self.append(&build_section(platforms));
+        }
+    }
+
+    /// Names a state bucket on the home cloud, unless the file has one. Workers need none.
+    pub(crate) fn add_state_bucket(
+        &mut self,
+        described: &Described,
+        stage: Option<&str>,
+    ) -> Result<(), Trouble> {
+        let (declared, home) =
+            (described.all_declared(), &described.definition.clouds[described.definition.home].name);
+        if declared.iter().any(|cloud| self.has(&["clouds", cloud.name, "database"])) {
+            return Ok(());
+        }
+
+        let home = self.get(&["clouds", home, "same_as"]).and_then(Item::as_str).unwrap_or(home);
+        let Some(home) = declared.iter().find(|cloud| cloud.name == home && has_terraform(cloud.provider))
+        else {
+            return Ok(());
+        };
+        let section = deploy_section(described.owner(), stage, home, &random_secret()?);
+
+        // A file may have `[deploy.aws]` without the section around it.
+        if self
+            .get(&["deploy"])
+            .is_none_or(|deploy| deploy.as_table().is_some_and(|own| own.is_implicit() && !own.is_dotted()))
+        {
+            self.append(&section);
+        }
+        for (key, value) in table(&section)?["deploy"].as_table().into_iter().flatten() {
+            if !self.has(&["deploy", key]) {
+                self.set(&["deploy", key], value);
+            }
+        }
+        Ok(())
+    }
+
+    fn append(&mut self, section: &str) {
+        self.document = format!("{}{section}", self.document).parse().expect("the file lacks that section");
+    }
+
+    fn has(&self, path: &[&str]) -> bool {
+        self.get(path).is_some()
+    }
+
+    fn get(&self, path: &[&str]) -> Option<&Item> {
+        path.iter().try_fold(self.document.as_item(), |item, key| item.get(key))
+    }
+}
 
 /// The section `[build]`.
 pub(crate) fn build_section(platforms: &BuildSection) -> String {

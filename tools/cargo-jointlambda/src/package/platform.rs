@@ -199,6 +199,26 @@ impl Serialize for Version {
     }
 }
 
+/// The environment variables with the id and the secret of a provider's access key. A server has none.
+pub(crate) fn key_variables(provider: Provider) -> Option<[&'static str; 2]> {
+    match provider {
+        Provider::AWS => Some(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
+        Provider::ALIYUN => Some(["ALIBABA_CLOUD_ACCESS_KEY_ID", "ALIBABA_CLOUD_ACCESS_KEY_SECRET"]),
+        _ => None,
+    }
+}
+
+/// Whether an environment variable is part of the access key for a cloud.
+pub(crate) fn is_cloud_key(name: &str) -> bool {
+    let mut of_keys = Provider::ALL.iter().filter_map(|&provider| key_variables(provider)).flatten();
+    of_keys.any(|variable| variable == name)
+}
+
+/// Whether a provider's clouds have functions and a Terraform root, and not workers.
+pub(crate) fn has_terraform(provider: Provider) -> bool {
+    provider.row().storage != jointlambda_providers::Storage::Database
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

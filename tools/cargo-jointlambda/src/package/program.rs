@@ -1,24 +1,28 @@
 //! The programs to deploy: compiles and inspects each one, and asks it for its description.
 
 use std::{
+    collections::BTreeSet,
     env, fs,
     path::{Path, PathBuf},
 };
 
 use jointlambda_providers::{Storage, nearest};
-use jointlambda_settings::deploy::BuildSection;
+use jointlambda_settings::{HomeTable, description::Lock};
 use serde::Serialize;
 
 use crate::{
-    args::CompileArgs,
-    compile::{self, Compilation, State},
-    described::{self, Described, DescribedProgram},
-    elf,
-    package::sha256,
-    platform::{Image, Provider, Version, platform_with},
-    project::{self, Project},
-    rebuild::Rebuild,
-    settings::{self, Settings},
+    digits::sha256,
+    package::{
+        args::CompileArgs,
+        compile::{self, Compilation, State},
+        described::{self, Described, DescribedProgram},
+        elf,
+        platform::{Provider, Version, platform_with},
+        project::{self, Project},
+        rebuild::Rebuild,
+        settings::{self, Settings},
+    },
+    terminal::shown,
     trouble::{Trouble, quoted},
 };
 
@@ -96,7 +100,7 @@ enum Source<'s> {
 }
 
 /// Finds the settings for the first description of a workflow.
-type SettingsOf<'s> = &'s dyn Fn(&Project, &Described) -> Result<Settings, Trouble>;
+type SettingsOf<'s> = &'s dyn Fn(&Described) -> Result<Settings, Trouble>;
 
 impl Programs {
     /// Compiles the programs of a project if `compile` is set, and asks each for the description
@@ -170,7 +174,7 @@ impl Programs {
                 }
                 match &known {
                     Some(known) => Ok(known.clone()),
-                    None => Ok(known.insert(settings(project, &asked.described)?).clone()),
+                    None => Ok(known.insert(settings(&asked.described)?).clone()),
                 }
             };
             let loaded = match source {
@@ -223,16 +227,54 @@ impl Programs {
         }
     }
 
-    /// What the programs are compiled for, as `[build]` would say it.
-    pub(crate) fn platforms(&self, runtime: Image) -> BuildSection {
-        let program_for = |provider| self.programs.iter().find(|program| program.provider == provider);
-        let on_lambda = program_for(Provider::AWS).and_then(|program| program.facts.as_ref());
+    /// Refuses programs that were not compiled, although the user has said so.
+    pub(crate) fn require_compiled(&self) -> Result<(), Trouble> {
+        match self.programs.iter().find(|program| program.state == State::Absent) {
+            None => Ok(()),
+            Some(Program { bin, command, .. }) => Err(Trouble::new(format!("`{bin}` is not compiled"))
+                .hint(format!("run `{command}`, or leave out `--compiled`"))),
+        }
+    }
 
-        let mut section = BuildSection::default();
-        section.architecture =
-            on_lambda.and_then(|facts| serde_json::from_value(facts.architecture.into()).ok());
-        section.runtime = program_for(Provider::ALIYUN).map(|_| runtime.into());
-        section
+    /// Each workflow, as its first program describes it.
+    pub(crate) fn each(&self) -> impl Iterator<Item = Part<'_>> {
+        self.workflows.iter().filter_map(|Workflow { settings, described }| {
+            Some(Part { described: described.first()?, settings })
+        })
+    }
+
+    /// The ids of the versions that these programs make: one for each workflow.
+    pub(crate) fn ids(&self) -> BTreeSet<String> {
+        self.each().map(|part| part.described.deployment().to_owned()).collect()
+    }
+
+    /// The tables with the run rows of the workflows.
+    pub(crate) fn homes(&self) -> Vec<HomeTable> {
+        self.each().filter_map(|part| part.settings.home(part.described)).collect()
+    }
+
+    /// Refuses a lock file that fails its check, and fills an empty one. Returns notes for the user.
+    pub(crate) fn fill_lock_files(&self, is_dry_run: bool) -> Result<Vec<String>, Trouble> {
+        let mut notes = Vec::new();
+
+        for Lock { path, first } in self.each().filter_map(|part| part.described.lock.as_ref()) {
+            let name = shown(Path::new(path));
+            let text = first.as_ref().map_err(|error| {
+                Trouble::new(format!("{name}: {error}"))
+                    .hint("`cargo run -- lock` shows what becomes of all open runs")
+            })?;
+
+            // A binary that was compiled earlier does not know what the file holds by now.
+            if fs::read_to_string(path).is_ok_and(|now| now.trim_start_matches('\u{feff}').trim().is_empty())
+            {
+                if !is_dry_run {
+                    fs::write(path, text).map_err(|error| Trouble::of(format!("write {name}"), &error))?;
+                }
+                let verb = if is_dry_run { "would record" } else { "recorded" };
+                notes.push(format!("{verb} the first version in {name}: commit that file"));
+            }
+        }
+        Ok(notes)
     }
 
     /// The first description of the first workflow.

@@ -8,8 +8,7 @@ use std::{
 use cargo_metadata::{Metadata, MetadataCommand, Package, TargetKind};
 
 use crate::{
-    args::CompileArgs,
-    platform::Provider,
+    package::{args::CompileArgs, platform::Provider},
     trouble::{Trouble, quoted},
 };
 

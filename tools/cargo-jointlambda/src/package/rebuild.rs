@@ -2,7 +2,7 @@
 
 use std::env;
 
-use crate::platform::{Architecture, Platform};
+use crate::package::platform::{Architecture, Platform};
 
 /// The arguments of the tool, from the subcommand on.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ fn quoted(arguments: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::platform::{Provider, platform};
+    use crate::package::platform::{Provider, platform};
 
     #[test]
     fn a_hint_keeps_the_other_arguments() {

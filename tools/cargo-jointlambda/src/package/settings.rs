@@ -1,14 +1,12 @@
-//! The `jointlambda.toml` of a deployment, as `build` completes it: where the workflow's clouds are. The
-//! commands that operate runs, and the deployed functions, read it in the same way.
-//!
-//! An existing file belongs to the user. The tool reads it, and only appends what is missing.
+//! The settings of one workflow: where its clouds are. The commands that operate runs, and the deployed functions, read them in
+//! the same way.
 
 mod children;
 mod events;
 pub(crate) mod file_systems;
 mod moved_from;
 
-use std::{collections::BTreeMap, fs, io, path::Path};
+use std::{collections::BTreeMap, fs, path::Path};
 
 use jointlambda_providers::{Provider, Storage, function_compute::Card};
 use jointlambda_settings::{
@@ -18,9 +16,9 @@ use jointlambda_settings::{
 pub(crate) use jointlambda_settings::{FILE, HomeTable};
 
 use crate::{
-    described::{Described, Function, with_hyphens},
-    package::sha256,
-    trouble::{Trouble, quoted},
+    digits::sha256,
+    package::described::{Described, Function, with_hyphens},
+    trouble::Trouble,
 };
 
 const DAY_S: u64 = 24 * 3600;
@@ -64,16 +62,9 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Completes the settings in `text`, the current file. `buckets` are names of buckets from the command
-    /// line. `place` is a text that differs between projects of the same name. `stage` becomes part of all
-    /// names. Without it, new clouds get the stage that the file has.
-    pub(crate) fn complete(
-        text: Option<&str>,
-        described: &Described,
-        buckets: &[String],
-        (place, stage): (&str, Option<&str>),
-    ) -> Result<Self, Trouble> {
-        let mut text = text.map_or_else(header, str::to_owned);
+    /// Reads the settings of a workflow, which must be of this `stage`. A cloud without a section gets the names of an example.
+    pub(crate) fn complete(text: &str, described: &Described, stage: Option<&str>) -> Result<Self, Trouble> {
+        let mut text = text.to_owned();
         let file = File::read(&text)?;
         let (name, app) = (&described.definition.name, described.app.as_ref());
         let workflows = app.map_or(vec![&**name], |app| app.workflows.iter().map(String::as_str).collect());
@@ -82,11 +73,9 @@ impl Settings {
         file.check_functions(&described.called)?;
         let warnings = file.ambiguous_functions(&described.called);
         let (quorum, mut sections) = (file.written_quorum(), file.clouds);
-        let buckets = given(buckets, described)?;
         let declared = described.all_declared();
         let of_file = sections.values().find_map(|section| section.stage.clone());
         for def in &declared {
-            let bucket = buckets.iter().find(|(cloud, _)| *cloud == def.name).map(|(_, bucket)| *bucket);
             // A section of its own may follow those of its functions.
             let only_functions = |section: &Section| {
                 *section == Section { functions: section.functions.clone(), ..Section::default() }
@@ -103,27 +92,12 @@ impl Settings {
                     "`[clouds.{}]` in {FILE} is of {other}, not of `{stage}`",
                     def.name
                 ))
-                .hint("give each stage an output directory of its own, by `--out`"));
+                .hint(format!("remove that section, and run `cargo jointlambda init --stage {stage}`")));
             }
-            match (sections.get(def.name), bucket) {
-                (None, _) => {
-                    let section =
-                        fresh(described.owner(), def, bucket, (place, stage.or(of_file.as_deref())));
-                    text.push_str(&format!("\n[clouds.{}]\n{}", def.name, written(&section)));
-                    sections.insert(def.name.to_owned(), Section { functions, ..section });
-                }
-                (Some(_), None) => {}
-                (Some(Section { same_as: Some(other), .. }), Some(_)) => {
-                    let what = format!("`{}` has no bucket: it is the same as `{other}`", def.name);
-                    return Err(Trouble::new(what)
-                        .hint(format!("leave out `--bucket`, or remove `same_as` from {FILE}")));
-                }
-                (Some(Section { bucket: there, .. }), Some(bucket)) => {
-                    if let Some(there) = there.as_ref().filter(|there| *there != bucket) {
-                        let what = format!("the bucket of `{}` is set to `{there}` in {FILE}", def.name);
-                        return Err(Trouble::new(what).hint("leave out `--bucket`, or change it in the file"));
-                    }
-                }
+            if !sections.contains_key(def.name) {
+                let section = fresh(described.owner(), def, "", stage.or(of_file.as_deref()));
+                text.push_str(&format!("\n[clouds.{}]\n{}", def.name, written(&section)));
+                sections.insert(def.name.to_owned(), Section { functions, ..section });
             }
         }
         check_clouds(&sections, &declared, FILE)?;
@@ -348,56 +322,15 @@ pub(crate) fn has_server(package: &Path) -> bool {
     File::read(&text).is_ok_and(|file| file.clouds.values().any(|section| section.database.is_some()))
 }
 
-/// Reads a file. `None` if the file does not exist.
-pub(crate) fn read(path: &Path) -> Result<Option<String>, Trouble> {
-    match fs::read_to_string(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(Trouble::of(format!("read {}", path.display()), &error)
-            .hint("make it readable, or write to another directory with `--out`")),
-    }
-}
-
 pub(crate) fn header() -> String {
     "# Where this workflow's clouds are: read by `cargo jointlambda` and by the commands that operate\n\
      # runs. Keep it with the sources: another table or bucket does not know the runs of these. No secrets.\n"
         .to_owned()
 }
 
-/// The buckets from the command line, each with its cloud.
-fn given<'a>(buckets: &'a [String], described: &'a Described) -> Result<Vec<(&'a str, &'a str)>, Trouble> {
-    let declared = described.all_declared();
-    let clouds: Vec<_> = declared.iter().map(|def| def.name).collect();
-    let named = buckets.iter().map(|bucket| match (bucket.split_once('='), clouds.as_slice()) {
-        (Some((cloud, bucket)), _) if clouds.contains(&cloud) => Ok((cloud, bucket)),
-        (Some((cloud, _)), _) => Err(Trouble::new(format!("the workflow has no cloud `{cloud}`"))
-            .hint(format!("pass `--bucket CLOUD=NAME` with one of {}", quoted(clouds.iter().copied())))),
-        (None, [cloud]) => Ok((*cloud, bucket.as_str())),
-        (None, _) => Err(Trouble::new(format!("`--bucket {bucket}` does not say of which cloud"))
-            .hint(format!("pass `--bucket CLOUD=NAME` with one of {}", quoted(clouds.iter().copied())))),
-    });
-    let named: Vec<_> = named.collect::<Result<_, _>>()?;
-    for (cloud, name) in &named {
-        let def = declared.iter().find(|def| def.name == *cloud);
-        if def.is_some_and(|def| def.provider.row().storage == Storage::Database) {
-            return Err(Trouble::new(format!("`{cloud}` has no bucket: its objects are in its database"))
-                .hint("leave out `--bucket`"));
-        }
-        let naming = def.map(|def| &def.provider.row().bucket_name);
-        if let Some(naming) = naming.filter(|naming| !naming.takes(name)) {
-            return Err(Trouble::new(format!("`{name}` is no name of a bucket")).hint(naming.words));
-        }
-    }
-    Ok(named)
-}
-
-/// The default settings of a cloud. The names are valid for its services, whatever the workflow's name is.
-pub(crate) fn fresh(
-    owner: &str,
-    def: &Declared<'_>,
-    bucket: Option<&str>,
-    (place, stage): (&str, Option<&str>),
-) -> Section {
+/// The default settings of a cloud. The names are valid for its services, whatever the workflow's name is. Their digits follow
+/// from a `random` text.
+pub(crate) fn fresh(owner: &str, def: &Declared<'_>, random: &str, stage: Option<&str>) -> Section {
     let (provider, region, row) = (def.provider, def.region, def.provider.row());
     let section = Section {
         provider: Some(provider.to_string()),
@@ -414,20 +347,20 @@ pub(crate) fn fresh(
     };
     let workflow = of_stage(with_hyphens(owner), '-');
     let digits = |text: String| hex::encode(sha256(text.as_bytes()))[..BUCKET_DIGITS].to_owned();
-    let own = digits(format!("{place}\n{workflow}\n{provider}\n{region}"));
+    let own = digits(format!("{random}\n{workflow}\n{provider}\n{region}"));
     // The fallback if the workflow's name is too long, or is not valid there.
     let other = format!("jl-{own}");
-    let bucket = bucket.map(str::to_owned).unwrap_or_else(|| {
+    let bucket = {
         let name = workflow.to_ascii_lowercase();
         let (_, longest) = row.bucket_name.bytes;
         let end = name.floor_char_boundary(longest - BUCKET_DIGITS - 1);
         let name = format!("{}-{own}", name[..end].trim_end_matches('-'));
         if row.bucket_name.takes(&name) { name } else { other.clone() }
-    });
+    };
     let table = match row.has_instances {
         // Names of instances have 3 to 16 bytes, and are unique in the region. Names of tables have no `-`.
         true => {
-            let digits = digits(format!("{place}\n{workflow}\n{region}"));
+            let digits = digits(format!("{random}\n{workflow}\n{region}"));
             let table = of_stage(owner.to_owned(), '_');
             // The instance belongs to this workflow alone, so the table can have any name.
             let table = if row.table_name.takes(&table) { table } else { "rows".to_owned() };
@@ -455,18 +388,15 @@ pub(crate) fn variable(name: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::described::sample;
+    use crate::package::described::sample;
 
-    fn complete(text: Option<&str>, buckets: &[&str]) -> Result<Settings, String> {
-        let buckets: Vec<_> = buckets.iter().map(|&bucket| bucket.to_owned()).collect();
-        let described = sample::described(Provider::AWS);
-        Settings::complete(text, &described, &buckets, ("place", None)).map_err(|trouble| trouble.lines())
+    fn complete(text: &str) -> Result<Settings, String> {
+        Settings::complete(text, &sample::described(Provider::AWS), None).map_err(|trouble| trouble.lines())
     }
 
     #[test]
     fn what_is_missing_is_put_at_the_end_and_stays_so() {
-        let first = complete(None, &["US=my-bucket"]).unwrap();
-        assert_eq!(first.cloud("US").bucket, "my-bucket");
+        let first = complete("").unwrap();
         assert_eq!(first.cloud("AWS").table, "two-seas");
         let bucket = &first.cloud("AWS").bucket;
         assert!(bucket.starts_with("two-seas-") && bucket.len() == "two-seas-".len() + 10, "{bucket}");
@@ -474,7 +404,7 @@ mod tests {
         let (instance, table) = first.cloud("ALI").table.split_once('/').unwrap();
         assert_eq!(table, "two_seas");
         assert!((3..=16).contains(&instance.len()), "{}", first.text);
-        let again = complete(Some(&first.text), &[]).unwrap();
+        let again = complete(&first.text).unwrap();
         assert_eq!(again.text, first.text);
         assert_eq!(again.clouds, first.clouds);
     }
@@ -482,29 +412,28 @@ mod tests {
     #[test]
     fn a_cloud_that_is_added_later_gets_the_stage_of_the_file() {
         let described = sample::described(Provider::AWS);
-        let dev = Settings::complete(None, &described, &[], ("place", Some("dev"))).unwrap();
+        let dev = Settings::complete("", &described, Some("dev")).unwrap();
         let (without_last, _) = dev.text.rsplit_once("\n[clouds.").unwrap();
-        assert_eq!(complete(Some(without_last), &[]).unwrap().text, dev.text);
+        assert_eq!(complete(without_last).unwrap().text, dev.text);
     }
 
     #[test]
     fn a_stage_is_in_all_names() {
         let described = sample::described(Provider::AWS);
-        let complete =
-            |text: Option<&str>, stage| Settings::complete(text, &described, &[], ("place", Some(stage)));
-        let dev = complete(None, "dev").unwrap();
+        let complete = |text: &str, stage| Settings::complete(text, &described, Some(stage));
+        let dev = complete("", "dev").unwrap();
         assert_eq!(dev.cloud("AWS").table, "two-seas-dev");
         assert!(dev.cloud("AWS").bucket.starts_with("two-seas-dev-"));
         assert!(dev.cloud("ALI").table.ends_with("/two_seas_dev"));
         assert_eq!(dev.own("AWS").find(|(key, _)| *key == "STAGE"), Some(("STAGE", "dev")));
-        assert_eq!(complete(Some(&dev.text), "dev").unwrap().text, dev.text);
-        let why = complete(Some(&dev.text), "prod").unwrap_err().lines();
+        assert_eq!(complete(&dev.text, "dev").unwrap().text, dev.text);
+        let why = complete(&dev.text, "prod").unwrap_err().lines();
         assert!(
             why.contains("`[clouds.ALI]` in jointlambda.toml is of the stage `dev`, not of `prod`")
                 || why.contains("`[clouds.AWS]`"),
             "{why}"
         );
-        assert!(complete(None, "Dev!").unwrap_err().lines().contains("lower-case letters and digits"));
+        assert!(complete("", "Dev!").unwrap_err().lines().contains("lower-case letters and digits"));
     }
 
     #[test]
@@ -516,7 +445,7 @@ mod tests {
         for (name, stage) in names.flat_map(|name| [(name.clone(), None), (name, Some("0123456789ab"))]) {
             let mut described = sample::described(Provider::AWS);
             described.definition.name = name;
-            let settings = Settings::complete(None, &described, &[], ("place", stage)).unwrap();
+            let settings = Settings::complete("", &described, stage).unwrap();
             for cloud in settings.clouds.values() {
                 let row = cloud.provider.row();
                 let (instance, table) = cloud.table.split_once('/').unwrap_or(("", &cloud.table));
@@ -530,7 +459,7 @@ mod tests {
     #[test]
     fn rows_outlive_the_deadline_whatever_is_written() {
         const USUAL: u64 = 8 * DAY_S;
-        let kept = |text| complete(Some(text), &[]).unwrap().retention_s(USUAL) / DAY_S;
+        let kept = |text| complete(text).unwrap().retention_s(USUAL) / DAY_S;
         assert_eq!(kept(""), 8);
         assert_eq!(kept("retention = \"1d\""), 8, "runs may take 7 days");
         assert_eq!(kept("retention = \"1d\"\ndeadline = \"2d\""), 3);
@@ -538,14 +467,14 @@ mod tests {
         assert_eq!(kept("deadline = \"30d\""), 31);
 
         // The workflow's own deadline is a year.
-        let kept = |text| complete(Some(text), &[]).unwrap().retention_s(366 * DAY_S) / DAY_S;
+        let kept = |text| complete(text).unwrap().retention_s(366 * DAY_S) / DAY_S;
         assert_eq!([kept(""), kept("retention = \"1d\""), kept("deadline = \"2d\"")], [366, 366, 8]);
     }
 
     #[test]
     fn what_the_user_wrote_stays() {
         let text = "# mine\n[clouds.AWS]\nprovider = \"aws\"\nregion = \"ap-northeast-1\"\ntable = \"tab\"\nbucket = \"b-c\"\nendpoint = \"http://127.0.0.1:1\"\n";
-        let settings = complete(Some(text), &[]).unwrap();
+        let settings = complete(text).unwrap();
         assert!(settings.text.starts_with(text), "{}", settings.text);
         assert!(settings.text.contains("\n[clouds.US]\n"), "{}", settings.text);
         assert_eq!(settings.cloud("AWS").table, "tab");
@@ -557,7 +486,7 @@ mod tests {
     #[test]
     fn a_cloud_can_be_another() {
         let text = "[clouds.ALI]\nsame_as = \"AWS\"\n";
-        let settings = complete(Some(text), &[]).unwrap();
+        let settings = complete(text).unwrap();
         assert!(
             settings.text.starts_with(text) && settings.text.contains("[clouds.AWS]\n"),
             "{}",
@@ -566,17 +495,14 @@ mod tests {
         assert_eq!(settings.same(), BTreeMap::from([("ALI".to_owned(), "AWS".to_owned())]));
         let others: serde_json::Value = serde_json::from_str(&settings.others("AWS")).unwrap();
         assert_eq!(others["ALI"], serde_json::json!({ "same_as": "AWS" }));
-        assert_eq!(complete(Some(&settings.text), &[]).unwrap().text, settings.text);
-
-        let refused = |text: &str, buckets: &[&str]| complete(Some(text), buckets).unwrap_err();
-        assert!(refused(text, &["ALI=b-c"]).contains("`ALI` has no bucket: it is the same as `AWS`"));
+        assert_eq!(complete(&settings.text).unwrap().text, settings.text);
     }
 
     #[test]
     fn the_card_of_functions_with_a_gpu_is_the_first_unless_it_is_said() {
         let ali = "[clouds.ALI]\ntable = \"ins/tab\"\nbucket = \"b-c\"\n";
-        assert_eq!(complete(Some(ali), &[]).unwrap().gpu_type("ALI"), "fc.gpu.tesla.1");
-        let ampere = complete(Some(&format!("{ali}gpu_type = \"fc.gpu.ampere.1\"\n")), &[]).unwrap();
+        assert_eq!(complete(ali).unwrap().gpu_type("ALI"), "fc.gpu.tesla.1");
+        let ampere = complete(&format!("{ali}gpu_type = \"fc.gpu.ampere.1\"\n")).unwrap();
         assert_eq!(ampere.gpu_type("ALI"), "fc.gpu.ampere.1");
         assert_eq!(ampere.own("ALI").collect::<Vec<_>>(), [("BUCKET", "b-c"), ("TABLE", "ins/tab")]);
     }
@@ -594,23 +520,17 @@ mod tests {
             (aws.replace("b-c", "My_Bucket"), "`bucket` of `[clouds.AWS]`"),
             (aws.replace("\"tab\"", "\"my table\""), "`table` of `[clouds.AWS]`"),
         ] {
-            let refused = complete(Some(&text), &[]).unwrap_err();
+            let refused = complete(&text).unwrap_err();
             assert!(refused.contains(why), "{refused}");
         }
     }
 
     #[test]
     fn what_cannot_be_is_refused() {
-        let refused = |text: &str, buckets: &[&str]| complete(Some(text), buckets).unwrap_err();
-        let aws = "[clouds.AWS]\nprovider = \"aws\"\nregion = \"ap-northeast-1\"\ntable = \"tab\"\nbucket = \"b-c\"\n";
-        let why = refused("[clouds", &[]);
+        let why = complete("[clouds").unwrap_err();
         assert!(
             why.contains("jointlambda.toml cannot be read: line 1: ") && why.contains("\nhint: "),
             "{why}"
         );
-        assert!(refused(aws, &["AWS=other"]).contains("the bucket of `AWS` is set to `b-c`"));
-        assert!(refused("", &["name"]).contains("does not say of which cloud"));
-        assert!(refused("", &["GCP=name"]).contains("no cloud `GCP`"));
-        assert!(refused("", &["AWS=No"]).contains("is no name of a bucket"));
     }
 }

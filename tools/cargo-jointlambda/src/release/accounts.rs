@@ -1,214 +1,233 @@
-//! What `deploy` and `destroy` begin with: the settings, the prerequisites, the agent, and the lease.
+//! The user's accounts as the target of a release. Terraform changes them, and the state bucket remembers what is deployed.
+//!
+//! The package has the settings, and the account has everything else: Terraform's state, the secrets, and the files of earlier
+//! versions. So any checkout can make the next release.
+
+pub(crate) mod adopt;
+mod folder;
+mod imports;
+mod own_files;
+mod prerequisites;
+mod terraform;
 
 use std::{
-    cell::Cell,
-    collections::BTreeMap,
+    cell::{Cell, RefCell},
+    collections::{BTreeMap, BTreeSet},
     env, fs,
     path::{Path, PathBuf},
+    thread,
     time::Duration,
 };
 
 use jointlambda_settings::{
-    File,
-    agent::{AccountReport, Request},
-    deploy::{DeploySection, SIGNING_SECRET, file_name},
-    description::Description,
+    agent::{AccountReport, Identity, Request},
+    deploy::{DeploySection, SIGNING_SECRET},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use self::{
+    folder::{Folder, STATE_FILE, VARIABLES_FILE},
+    prerequisites::Missing,
+    terraform::{Messages, Terraform},
+};
 use super::{
     agent::Agent,
-    folder::{Folder, failed_to},
-    prerequisites::Missing,
+    cli::DeployedCli,
     record::{self, Record},
-    say,
-    terraform::Terraform,
+    target::{Action, Change, Inputs, Target, module_of},
 };
 use crate::{
-    args::{ApplyArgs, CompileArgs, DeploymentArgs},
-    build::shown,
-    compile::Compilation,
-    described::Described,
-    names,
-    platform::Provider,
-    program::Programs,
-    project::{self, Project},
-    settings::{self, Settings},
-    terraform::root::LOG_RETENTION_DAYS,
+    deployment::{Deployment, Module, Owner, Place},
+    digits::random_secret,
+    package::{
+        args::CompileArgs,
+        compile::Compilation,
+        described::Described,
+        names,
+        platform::{Provider, has_terraform},
+        project::Project,
+        settings_file::SettingsFile,
+    },
+    terminal::{failed_to, say, shown},
     trouble::Trouble,
 };
 
-const DAY: Duration = Duration::from_secs(24 * 3600);
-
-pub(super) enum Purpose<'a> {
-    /// With the folder to adopt, if there is one.
-    Deploy(Option<&'a Path>),
-    Destroy,
+/// How a command reaches the accounts.
+pub(crate) struct Access {
+    /// The command of Terraform, if the user names one.
+    pub(crate) terraform: Option<PathBuf>,
+    /// The folder of the package with the user's own Terraform, which has a folder for each provider.
+    pub(crate) own_files: PathBuf,
+    pub(crate) is_dry_run: bool,
+    /// Whether the binaries are compiled already.
+    pub(crate) is_compiled: bool,
+    pub(crate) needs_functions: bool,
 }
 
-pub(super) struct Session {
-    pub(super) project: Project,
-    pub(super) stage: Option<String>,
+pub(crate) struct Accounts {
+    pub(crate) project: Project,
+    pub(crate) settings: SettingsFile,
     /// The flags of the compilation, completed by the settings and for this machine.
-    pub(super) compile: CompileArgs,
-    /// The package's settings file, its text, and its content.
-    pub(super) settings_path: PathBuf,
-    pub(super) text: String,
-    pub(super) file: File,
+    pub(crate) compile: CompileArgs,
     /// What the CLI says about its workflows, without the settings.
-    pub(super) described: Described,
-    pub(super) cli: PathBuf,
-    pub(super) terraform: Terraform,
-    pub(super) agent: Agent,
-    pub(super) folder: Folder,
+    pub(crate) described: Described,
+    cli: PathBuf,
+    terraform: Terraform,
+    agent: Agent,
+    folder: Folder,
     is_dry_run: bool,
-    is_adoption: bool,
-    /// The number of the account in each region.
-    accounts: BTreeMap<String, String>,
+    /// `None` if the roots have only stores, to which the user's files must not be added: they may refer to functions.
+    own_files: RefCell<Option<PathBuf>>,
+    /// The providers whose root has got the user's files.
+    prepared: RefCell<BTreeSet<Provider>>,
+    /// The resources of stores that an interruption has left half created. Terraform would replace them.
+    tainted: RefCell<BTreeMap<Provider, Vec<String>>>,
+    /// The number of the account at each provider.
+    numbers: BTreeMap<String, String>,
     has_lease: Cell<bool>,
-    /// Whether the states in the work folder are this session's, and not those of a Terraform that still runs.
+    /// Whether the states in the work folder are this command's, and not those of a Terraform that still runs.
     has_fetched: Cell<bool>,
+    /// Whether those states are copies of the user's own, which an adoption has made.
+    has_copies: Cell<bool>,
 }
 
-impl Session {
+impl Accounts {
     /// Checks what can be checked without the accounts, compiles the CLI, and starts it as the agent.
-    pub(super) fn start(
-        args: &DeploymentArgs,
-        apply: &ApplyArgs,
-        purpose: Purpose<'_>,
+    pub(crate) fn open(
+        project: Project,
+        settings: SettingsFile,
+        compile: &CompileArgs,
+        access: Access,
     ) -> Result<Self, Trouble> {
-        let project = project::find(&args.compile)?;
-        let settings_path = project.root.join(file_name(args.stage.as_deref()));
-        let adopted = match purpose {
-            Purpose::Deploy(adopted) => adopted,
-            Purpose::Destroy => None,
-        };
-
-        let text = match adopted {
-            Some(folder) => super::adopt::settings_in(folder)?,
-            None => settings::read(&settings_path)?.unwrap_or_default(),
-        };
-        let file = File::read(&text)?;
-        check_settings(&file, &settings_path, args.stage.as_deref(), adopted.is_some())?;
-
-        let mut compile = args.compile.clone().or_platforms(&file.build);
-        if let Some(folder) = adopted {
-            compile = compile.or_platforms(&super::adopt::platforms_in(folder));
+        if settings.has_workers() {
+            return Err(Trouble::new("`deploy` does not handle PostgreSQL workers")
+                .hint("run `cargo jointlambda build`, and follow the steps that it prints"));
         }
-        let providers = providers(&project, &file);
+
+        let providers = providers(&project, &settings);
+        let compile = compile.clone().or_platforms(&settings.content.build);
         let mut compile = compile.or_platforms(&names::default_platforms(&providers));
 
         let mut missing = Missing::default();
-        let terraform = Terraform::new(missing.terraform(apply.terraform.as_deref()))?;
+        let terraform = Terraform::new(missing.terraform(access.terraform.as_deref()))?;
         providers.iter().for_each(|&provider| missing.credentials(provider));
-        if let Purpose::Deploy(_) = purpose {
+        if access.needs_functions && !access.is_compiled {
             missing.compiler(&mut compile, &providers)?;
         }
         missing.refuse()?;
 
-        let folder = Folder::open(&project, args.stage.as_deref())?;
-        let (cli, agent, described) = start_agent(&project, &compile, &folder.settings_path())?;
-        let mut session = Session {
+        let folder = Folder::open(&project, settings.stage.as_deref())?;
+        let compilation = Compilation::of_cli(&project, &compile)?;
+        let cli = if access.is_compiled { compilation.path } else { compilation.run()? };
+        let agent = Agent::start(&cli, &folder.settings_path(), None)?;
+
+        let mut accounts = Accounts {
+            described: agent.describe()?,
             project,
-            stage: args.stage.clone(),
+            settings: settings.clone(),
             compile,
-            settings_path,
-            text: String::new(),
-            file,
-            described,
             cli,
             terraform,
             agent,
             folder,
-            is_dry_run: apply.dry_run,
-            is_adoption: adopted.is_some(),
-            accounts: BTreeMap::new(),
+            is_dry_run: access.is_dry_run,
+            own_files: RefCell::new(Some(access.own_files)),
+            prepared: RefCell::default(),
+            tainted: RefCell::default(),
+            numbers: BTreeMap::new(),
             has_lease: Cell::new(false),
             has_fetched: Cell::new(false),
+            has_copies: Cell::new(false),
         };
-        session.use_settings(text)?;
-        Ok(session)
+        accounts.use_settings(settings)?;
+        Ok(accounts)
     }
 
-    /// Checks settings against the workflows, and gives them to the agent.
-    pub(super) fn use_settings(&mut self, text: String) -> Result<(), Trouble> {
-        let complete = Settings::complete(Some(&text), &self.described, &[], ("", self.stage.as_deref()))?;
-        if complete.text != text {
-            return Err(Trouble::new(format!(
-                "{} lacks the names for a cloud of the workflow",
-                shown(&self.settings_path)
-            ))
-            .hint(format!("run `{}`, and commit that file", init_command(self.stage.as_deref()))));
-        }
-
-        let path = self.folder.settings_path();
-        fs::write(&path, &text).map_err(|error| failed_to("write", &path, &error))?;
-        (self.file, self.text) = (File::read(&text)?, text);
-        Ok(())
+    /// The section with the state bucket.
+    pub(crate) fn deploy(&self) -> &DeploySection {
+        self.settings.content.deploy.as_ref().expect("the command has checked the settings")
     }
 
-    pub(super) fn deploy(&self) -> &DeploySection {
-        self.file.deploy.as_ref().expect("the settings were checked")
+    pub(crate) fn owner(&self) -> Owner {
+        Owner::new(&self.project, &self.described, self.settings.stage.as_deref())
     }
 
-    /// Checks the credentials and the services of the accounts, and that no other release holds the lease.
-    pub(super) fn check_accounts(&mut self) -> Result<(), Trouble> {
-        let mut missing = Missing::default();
+    /// Checks the credentials and the services of the accounts, except on the `lost` clouds.
+    pub(crate) fn check(&mut self, lost: &BTreeMap<String, Place>) -> Result<(), Trouble> {
+        let reports: Vec<AccountReport> =
+            self.agent.ask(&Request::CheckAccounts(lost.keys().cloned().collect()))?;
+        let (mut missing, mut failing) = (Missing::default(), Vec::new());
 
-        for AccountReport { place, identity, problems, .. } in
-            self.agent.ask::<Vec<_>>(&Request::CheckAccounts)?
-        {
+        for AccountReport { place, clouds, identity, problems, .. } in reports {
             missing.extend(problems.iter().map(|problem| format!("{place}: {problem}")));
-            if let Some(arn) = identity {
-                say(&format!("{place}: you are {arn}"));
-                let is_number =
-                    |part: &&str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-                self.accounts
-                    .extend(arn.split(':').find(is_number).map(|account| (place, account.to_owned())));
-            }
-        }
-        missing.refuse()?;
+            failing.extend(clouds.first().filter(|_| !problems.is_empty()).cloned());
+            let Some(Identity { provider, account, arn }) = identity else { continue };
+            say(&format!("{place}: you are {arn}"));
 
-        self.agent.ask::<Option<String>>(&Request::FindHolder)?.map_or(Ok(()), |holder| Err(is_held(&holder)))
+            let named = clouds.iter().filter_map(|cloud| {
+                Some((cloud, self.settings.content.clouds.get(cloud)?.account.as_ref()?))
+            });
+            missing.extend(named.filter(|(_, named)| **named != account).map(|(cloud, named)| {
+                format!(
+                    "`[clouds.{cloud}]` names the account {named}, and your credentials are for {account}"
+                )
+            }));
+            self.numbers.insert(provider.to_string(), account);
+        }
+
+        let home = &self.described.definition.clouds[self.described.definition.home].name;
+        missing.refuse().map_err(|trouble| match &failing[..] {
+            [cloud] if cloud != home => trouble
+                .hint(format!("if that cloud is lost, `deploy --without {cloud}` releases to the others")),
+            _ => trouble,
+        })
     }
 
-    pub(super) fn compile_functions(&self) -> Result<Programs, Trouble> {
-        let settings = |_: &Project, described: &Described| {
-            Settings::complete(Some(&self.text), described, &[], ("", self.stage.as_deref()))
+    /// Takes the lease, and fetches what the last release has left. `None` if nothing is deployed. `check` may refuse the record.
+    pub(crate) fn open_record(
+        &self,
+        check: impl Fn(&Record) -> Result<(), Trouble>,
+    ) -> Result<Option<Record>, Trouble> {
+        // Not even the lease of another deployment may be taken, so the record is checked before and after.
+        let read = || -> Result<Option<Record>, Trouble> {
+            let text: Option<String> = self.agent.ask(&Request::Read(record::KEY.to_owned()))?;
+            let record = text.as_deref().map(Record::parse).transpose()?;
+            record.iter().try_for_each(|record| self.check_record(record).and_then(|()| check(record)))?;
+            Ok(record)
         };
-        Programs::load(self.project.clone(), &self.compile, true, &settings)
-    }
+        let mut record = read()?;
 
-    /// Takes the lease, and fetches what the last release has left. `None` if nothing is deployed.
-    pub(super) fn open_record(&self) -> Result<Option<Record>, Trouble> {
-        let has_bucket = self.agent.ask::<Option<Vec<String>>>(&Request::List)?.is_some();
-        if has_bucket && !self.is_dry_run {
-            self.take_lease()?;
+        if let Some(holder) = self.agent.ask::<Option<String>>(&Request::FindHolder)? {
+            return Err(is_held(&holder));
         }
-
-        let text: Option<String> = self.agent.ask(&Request::Read(record::KEY.to_owned()))?;
-        let record = text.map(|text| Record::parse(&text, self.signing_secret()?)).transpose()?;
-        record.iter().try_for_each(|record| self.check_same_accounts(record))?;
+        if !self.is_dry_run && self.agent.ask::<Option<Vec<String>>>(&Request::List)?.is_some() {
+            self.take_lease()?;
+            record = read()?;
+        }
 
         self.has_fetched.set(true);
         self.folder
             .fetch_files(&self.agent, record.as_ref().map_or(&BTreeMap::new(), |record| &record.files))?;
         self.folder.fetch_states(&self.agent)?;
+
+        if let Some(record) = &mut record {
+            record.signing_secret = self.signing_secret()?;
+        }
         Ok(record)
     }
 
     /// The record of a deployment that does not exist yet.
-    pub(super) fn first_record(&self) -> Result<Record, Trouble> {
+    pub(crate) fn first_record(&self) -> Result<Record, Trouble> {
         if let Some(cloud) = self.agent.ask::<Option<String>>(&Request::FindStore)? {
             let bucket = &self.deploy().bucket;
             return Err(Trouble::new(format!("the table of `{cloud}` exists, but the bucket `{bucket}` has no state of `deploy`"))
                 .hint("if you have applied this deployment by hand, pass its output folder as `--adopt DIR`; otherwise restore `[deploy]`, or choose another `table`"));
         }
-        Ok(Record::new(crate::random_secret()?))
+        Ok(Record::new(random_secret()?, Deployment::default()))
     }
 
     /// Creates the state bucket for a first release, which could take no lease before.
-    pub(super) fn create_bucket(&self) -> Result<(), Trouble> {
+    pub(crate) fn create_bucket(&self) -> Result<(), Trouble> {
         if self.has_lease.get() {
             return Ok(());
         }
@@ -224,10 +243,192 @@ impl Session {
         }
     }
 
-    /// Stores the record with the files of the work folder, and has the agent save Terraform's states from now on.
-    pub(super) fn save(&self, record: &mut Record) -> Result<(), Trouble> {
+    /// Makes the roots consist of the files in a record alone.
+    pub(crate) fn leave_out_own_files(&self, record: &Record) -> Result<(), Trouble> {
+        self.own_files.take();
+        self.folder.fetch_files(&self.agent, &record.files)
+    }
+
+    /// All resources of a root, each as a deletion.
+    pub(super) fn plan_destruction(&self, root: &Inputs) -> Result<Vec<Change>, Trouble> {
+        say(&format!("Planning on {}", root.provider.name()));
+        Ok(self.run(root, &["plan", "-json", "-destroy"], &[])?.succeeded(root)?.changes)
+    }
+
+    /// Destroys the resources at these addresses, or the whole root if there are no `targets`.
+    pub(super) fn destroy(&self, root: &Inputs, targets: &[String]) -> Result<(), Trouble> {
+        self.untaint(root)?;
+        self.run(root, &["destroy", "-json", "-auto-approve"], targets)?.succeeded(root).map(drop)
+    }
+
+    /// Checks settings against the workflows, and gives them to the agent.
+    fn use_settings(&mut self, settings: SettingsFile) -> Result<(), Trouble> {
+        settings.for_workflow(&self.described)?;
+
+        let path = self.folder.settings_path();
+        fs::write(&path, &settings.text).map_err(|error| failed_to("write", &path, &error))?;
+        self.settings = settings;
+        Ok(())
+    }
+
+    fn check_record(&self, record: &Record) -> Result<(), Trouble> {
+        let (bucket, file) = (&self.deploy().bucket, shown(&self.settings.path));
+        let remedy =
+            format!("remove `bucket` from `[deploy]` in {file}, and run `{}`", self.settings.init_command());
+        record.deployment.check_owner(&self.owner(), &format!("the state bucket `{bucket}`"), &remedy)?;
+
+        for (provider, deployed) in &record.accounts {
+            if let Some(own) = self.numbers.get(provider).filter(|own| *own != deployed) {
+                return Err(Trouble::new(format!("the deployment on {provider} is in the account {deployed}, and your credentials are for {own}"))
+                    .hint("use the credentials of that account, or a stage of your own"));
+            }
+        }
+        Ok(())
+    }
+
+    fn signing_secret(&self) -> Result<String, Trouble> {
+        let secret: Option<String> = self.agent.ask(&Request::Read(SIGNING_SECRET.to_owned()))?;
+        secret.map(|secret| secret.trim().to_owned()).ok_or_else(|| {
+            Trouble::new(format!("the object {SIGNING_SECRET} is missing in the state bucket"))
+                .hint("store it again, with the value of JOINTLAMBDA_KEYS in the environment of a deployed function")
+        })
+    }
+
+    fn take_lease(&self) -> Result<(), Trouble> {
+        let variable = |names: &[&str]| names.iter().find_map(|name| env::var(name).ok());
+        let user = variable(&["GITHUB_ACTOR", "USER"]).unwrap_or_else(|| "somebody".to_owned());
+        let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
+
+        let holder = format!("{user} on {host}, process {}", std::process::id());
+        if let Some(other) = self.agent.ask::<Option<String>>(&Request::TakeLease(holder))? {
+            return Err(is_held(&other));
+        }
+        self.has_lease.set(true);
+        Ok(())
+    }
+
+    /// Lets Terraform finish the stores that it has begun, instead of replacing them.
+    fn untaint(&self, root: &Inputs) -> Result<(), Trouble> {
+        for address in self.tainted.borrow_mut().remove(&root.provider).unwrap_or_default() {
+            self.run(root, &["untaint", "-no-color", &address], &[])?.succeeded(root)?;
+        }
+        Ok(())
+    }
+
+    /// Adds resources that exist to Terraform's state. Returns whether their ids could be told.
+    fn import(&self, root: &Inputs, failure: &Messages) -> Result<bool, Trouble> {
+        let ids =
+            imports::ids(&self.terraform, &self.folder.root(root.provider), &failure.existing, &self.numbers);
+        for (address, id) in &ids {
+            say(&format!("  adopting {address}, which an interrupted release has created"));
+            self.run(root, &["import", "-no-color", address, id], &[])?.succeeded(root)?;
+        }
+        Ok(!ids.is_empty())
+    }
+
+    fn run(&self, root: &Inputs, arguments: &[&str], targets: &[String]) -> Result<Messages, Trouble> {
+        let folder = self.folder.root(root.provider);
+        let file = folder.join(VARIABLES_FILE);
+        fs::write(&file, json!(root.variables).to_string())
+            .map_err(|error| failed_to("write", &file, &error))?;
+
+        let mut arguments = Vec::from_iter(arguments.iter().map(|&argument| argument.to_owned()));
+        let changes_state = !["init", "plan"].contains(&arguments[0].as_str());
+        if root.has_lost_region && ["plan", "apply"].contains(&arguments[0].as_str()) {
+            arguments.push("-refresh=false".to_owned());
+        }
+        arguments.extend(targets.iter().map(|address| format!("-target={address}")));
+
+        self.terraform.run(&folder, &arguments, &self.agent, changes_state)
+    }
+}
+
+impl Target for Accounts {
+    fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    fn agent(&self) -> &Agent {
+        &self.agent
+    }
+
+    fn cli(&self) -> DeployedCli {
+        DeployedCli::on_clouds(self.cli.clone(), self.folder.settings_path())
+    }
+
+    fn prepare(&self, root: &Inputs) -> Result<(), Trouble> {
+        let folder = self.folder.root(root.provider);
+        if self.prepared.borrow_mut().insert(root.provider) {
+            self.own_files
+                .borrow()
+                .iter()
+                .try_for_each(|own| own_files::copy(&own.join(root.provider.id()), &folder))?;
+        }
+        own_files::replace_backend(&folder)?;
+
+        say(&format!("Initialising Terraform for {}", root.provider.name()));
+        self.run(root, &["init", "-no-color"], &[])?.succeeded(root).map(drop)
+    }
+
+    fn plan(&self, root: &Inputs) -> Result<Vec<Change>, Trouble> {
+        let provider = root.provider;
+        say(&format!("Planning on {}", provider.name()));
+        let mut messages = self.run(root, &["plan", "-json"], &[])?.succeeded(root)?;
+
+        // A misspelt variable would leave its default in force, such as a URL that is open to everyone.
+        let written = self.settings.root(provider).variables;
+        if let Some(name) = messages.undeclared.iter().find(|name| written.contains_key(*name)) {
+            return Err(Trouble::new(format!(
+                "`[deploy.{provider}]` has `{name}`, and Terraform has no such variable"
+            ))
+            .hint("correct its name, or declare it in a file of your own"));
+        }
+
+        messages.tainted.retain(|address| matches!(module_of(address), Some(Module::Store(_))));
+        for change in messages.changes.iter_mut().filter(|change| messages.tainted.contains(&change.address))
+        {
+            change.action = Action::Update;
+        }
+        self.tainted.borrow_mut().insert(provider, messages.tainted);
+        Ok(messages.changes)
+    }
+
+    fn apply(
+        &self,
+        root: &Inputs,
+        targets: &[String],
+        is_ours: &dyn Fn(&Module) -> bool,
+    ) -> Result<(), Trouble> {
+        self.untaint(root)?;
+
+        // Each round gets as far as the resources that depend on the adopted ones.
+        loop {
+            let messages = self.run(root, &["apply", "-json", "-auto-approve"], targets)?;
+            let are_ours = messages
+                .existing
+                .keys()
+                .all(|address| module_of(address).is_some_and(|module| is_ours(&module)));
+
+            if messages.existing.is_empty() || !are_ours || !self.import(root, &messages)? {
+                return messages.succeeded(root).map(drop);
+            }
+        }
+    }
+
+    fn output(&self, provider: Provider, name: &str) -> Value {
+        let state = fs::read(self.folder.root(provider).join(STATE_FILE)).unwrap_or_default();
+        let mut state: Value = serde_json::from_slice(&state).unwrap_or_default();
+        state.pointer_mut(&format!("/outputs/{name}/value")).map(Value::take).unwrap_or_default()
+    }
+
+    fn environment(&self, _: Provider) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
+
+    /// From now on, the agent also saves Terraform's states.
+    fn save(&self, record: &mut Record) -> Result<(), Trouble> {
         record.files = self.folder.built_files()?;
-        record.accounts.clone_from(&self.accounts);
+        record.accounts.extend(self.numbers.clone());
         let unused = self.folder.upload_zips(&self.agent, &record.files)?;
 
         for (key, file) in self.folder.states() {
@@ -243,106 +444,28 @@ impl Session {
         unused.into_iter().try_for_each(|key| self.agent.tell(&Request::Delete(key)))
     }
 
-    /// The folder of the package with the user's own Terraform, which has a folder for each provider.
-    pub(super) fn own_terraform(&self) -> PathBuf {
-        let stage = self.stage.as_ref().map(|stage| format!(".{stage}")).unwrap_or_default();
-        self.project.root.join(format!("terraform{stage}"))
-    }
-
-    /// How long the logs of functions on AWS are kept. `None` for ever.
-    pub(super) fn log_retention(&self) -> Option<Duration> {
-        let days = self.deploy().root(Provider::AWS)?.variables.get("log_retention_days");
-        let days = days.map_or(Some(LOG_RETENTION_DAYS.into()), Value::as_u64).filter(|days| *days > 0)?;
-        DAY.checked_mul(days.try_into().ok()?)
-    }
-
-    fn signing_secret(&self) -> Result<String, Trouble> {
-        let secret: Option<String> = self.agent.ask(&Request::Read(SIGNING_SECRET.to_owned()))?;
-        secret.map(|secret| secret.trim().to_owned()).ok_or_else(|| {
-            Trouble::new(format!("the object {SIGNING_SECRET} is missing in the state bucket"))
-                .hint("store it again, with the value of JOINTLAMBDA_KEYS in the environment of a deployed function")
-        })
-    }
-
-    fn check_same_accounts(&self, record: &Record) -> Result<(), Trouble> {
-        for (place, deployed) in &record.accounts {
-            if let Some(own) = self.accounts.get(place).filter(|own| *own != deployed) {
-                return Err(Trouble::new(format!("the deployment in {place} is in the account {deployed}, and your credentials are for {own}"))
-                    .hint("use the credentials of that account, or a stage of your own"));
-            }
-        }
-        Ok(())
-    }
-
-    fn take_lease(&self) -> Result<(), Trouble> {
-        let variable = |names: &[&str]| names.iter().find_map(|name| env::var(name).ok());
-        let user = variable(&["GITHUB_ACTOR", "USER"]).unwrap_or_else(|| "somebody".to_owned());
-        let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-
-        let holder = format!("{user} on {host}, process {}", std::process::id());
-        if let Some(other) = self.agent.ask::<Option<String>>(&Request::TakeLease(holder))? {
-            return Err(is_held(&other));
-        }
-        self.has_lease.set(true);
-        Ok(())
+    fn pause(&self, time: Duration) {
+        thread::sleep(time);
     }
 }
 
-impl Drop for Session {
+impl Drop for Accounts {
     fn drop(&mut self) {
         if self.has_fetched.get() {
             // The states of an adoption that has not got its bucket are still in the user's own folder.
-            self.folder.remove_secrets(self.is_adoption && !self.has_lease.get());
+            self.folder.remove_secrets(self.has_copies.get() && !self.has_lease.get());
         }
     }
 }
 
-/// Compiles the package's CLI, and starts it as the agent. Returns its path, the agent, and its description of the workflows.
-pub(super) fn start_agent(
-    project: &Project,
-    args: &CompileArgs,
-    settings: &Path,
-) -> Result<(PathBuf, Agent, Described), Trouble> {
-    let cli = Compilation::of_cli(project, args)?.run()?;
-    let agent = Agent::start(&cli, settings)?;
-    let description: Description = agent.ask(&Request::Describe)?;
-    Ok((cli, agent, description.into()))
-}
-
-/// Refuses settings that `deploy` cannot serve: workers need a release of their own, and a quorum's stores need `quorum init`.
-pub(super) fn refuse_databases(file: &File) -> Result<(), Trouble> {
-    if file.quorum.is_none() && file.clouds.values().all(|cloud| cloud.database.is_none()) {
-        return Ok(());
-    }
-    Err(Trouble::new("`deploy` handles neither PostgreSQL workers nor a quorum")
-        .hint("run `cargo jointlambda build --out deploy`, and follow the steps that it prints"))
-}
-
-fn check_settings(file: &File, path: &Path, stage: Option<&str>, is_adopted: bool) -> Result<(), Trouble> {
-    refuse_databases(file)?;
-    if file.deploy.is_none() && !is_adopted {
-        return Err(Trouble::new(format!("{} has no section `[deploy]`", shown(path))).hint(format!(
-            "run `{}`, and commit that file; or pass `--adopt DIR` for a deployment that you have applied by hand",
-            init_command(stage)
-        )));
-    }
-    record::check_sections(file)
-}
-
 /// The providers on which the package has a cloud. Without `provider` in the settings, any of its binaries may be needed.
-fn providers(project: &Project, file: &File) -> Vec<Provider> {
-    let own_clouds = file.clouds.values().filter(|cloud| cloud.same_as.is_none());
+fn providers(project: &Project, settings: &SettingsFile) -> Vec<Provider> {
+    let own_clouds = settings.content.clouds.values().filter(|cloud| cloud.same_as.is_none());
     let named: Option<Vec<_>> = own_clouds.map(|cloud| Provider::named(cloud.provider.as_deref()?)).collect();
 
     let with_binary = project.programs.iter().map(|program| program.provider);
     let is_used = |provider: &Provider| named.as_ref().is_none_or(|named| named.contains(provider));
-    with_binary.filter(|&provider| crate::terraform::writer(provider).is_ok()).filter(is_used).collect()
-}
-
-fn init_command(stage: Option<&str>) -> String {
-    stage.map_or("cargo jointlambda init".to_owned(), |stage| {
-        format!("cargo jointlambda init --stage {stage}")
-    })
+    with_binary.filter(|&provider| has_terraform(provider)).filter(is_used).collect()
 }
 
 fn is_held(holder: &str) -> Trouble {

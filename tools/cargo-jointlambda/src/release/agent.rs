@@ -9,13 +9,18 @@ use std::{
 };
 
 use jointlambda_providers::deployed::{QUORUM, WORKFLOW};
-use jointlambda_settings::agent::{FLAG, RESPONSE, Request};
+use jointlambda_settings::{
+    agent::{FLAG, RESPONSE, Request, Search},
+    description::Description,
+    dev::Session,
+};
 use serde::de::DeserializeOwned;
 
-use crate::trouble::Trouble;
+use super::needs::{self, Found};
+use crate::{deployment::Version, package::described::Described, trouble::Trouble};
 
 /// A running agent. Dropping it gives the lease back.
-pub(super) struct Agent {
+pub(crate) struct Agent {
     /// `None` only while this is dropped.
     requests: Option<PipeWriter>,
     responses: RefCell<BufReader<ChildStdout>>,
@@ -23,11 +28,13 @@ pub(super) struct Agent {
 }
 
 impl Agent {
-    pub(super) fn start(cli: &Path, settings: &Path) -> Result<Self, Trouble> {
+    /// With the `emulators` of `dev`, the agent reaches nothing else.
+    pub(super) fn start(cli: &Path, settings: &Path, emulators: Option<&Session>) -> Result<Self, Trouble> {
         let start = || {
             let (stdin, requests) = io::pipe()?;
             let mut command = Command::new(cli);
             command.arg(FLAG).arg(settings).env_remove(WORKFLOW).env_remove(QUORUM);
+            emulators.inspect(|session| session.isolate(&mut command));
 
             // In a group of its own, the agent does not get the terminal's Ctrl-C, and so can save the last state.
             let mut process = command.stdin(stdin).stdout(Stdio::piped()).process_group(0).spawn()?;
@@ -64,6 +71,19 @@ impl Agent {
         self.ask(request)
     }
 
+    /// What the CLI says about its workflows, without the settings.
+    pub(super) fn describe(&self) -> Result<Described, Trouble> {
+        self.ask::<Description>(&Request::Describe).map(Into::into)
+    }
+
+    /// Asks the stores what needs some versions.
+    pub(super) fn find_uses(&self, versions: &[&Version], search: Search) -> Result<Found, Trouble> {
+        if versions.is_empty() {
+            return Ok(Found::new());
+        }
+        Ok(needs::found(versions, self.ask(&Request::FindUses(needs::questions(versions, search)?))?))
+    }
+
     /// A stdin for another process, which keeps the agent and its lease alive until that process has ended.
     pub(super) fn keep_alive(&self) -> io::Result<Stdio> {
         Ok(self.pipe().try_clone()?.into())
@@ -72,6 +92,11 @@ impl Agent {
     fn pipe(&self) -> &PipeWriter {
         self.requests.as_ref().expect("the agent is not dropped")
     }
+}
+
+/// Asks a package's CLI about its workflows.
+pub(crate) fn describe(cli: &Path) -> Result<Described, Trouble> {
+    Agent::start(cli, Path::new(jointlambda_settings::FILE), None)?.describe()
 }
 
 impl Drop for Agent {

@@ -1,146 +1,199 @@
-//! Finds out what still needs the earlier versions of a deployment.
+//! The one question that comes before the removal of a version: what still needs it?
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fmt,
     time::{Duration, SystemTime},
 };
 
-use jointlambda_settings::agent::{Request, Use, Version};
+use jointlambda_settings::agent::{self, Search, Use};
 use jointlambda_text::typable;
 
-use super::{record::Record, session::Session};
 use crate::{
-    build::release::parts_of, deployments, described::short, program::Programs, terraform::root::Entry,
+    deployment::{Deployment, Status, Version},
     trouble::Trouble,
 };
 
-/// For so long after it has started a run, a version counts as in use.
-const LATELY: Duration = Duration::from_secs(24 * 3600);
+const DAY: Duration = Duration::from_hours(24);
 
-/// A version beside those of the release.
-#[derive(Clone)]
-pub(super) struct Earlier {
-    /// The id of its deployment.
-    pub(super) id: String,
-    /// Whether its functions have passed their check, so that runs could start on it.
-    was_released: bool,
-    pub(super) found: Use,
+/// What the stores say about some versions, by their ids. Workers of an application have an answer for each workflow.
+pub(crate) type Found = BTreeMap<String, Vec<Use>>;
+
+/// Why a version must stay.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Need {
+    OpenRun(String),
+    FailedRun(String),
+    Tickets(String),
+    Schedule(String),
+    Workers,
+    /// A client has started a run on it so long ago.
+    Client(Duration),
+    /// The runs of this other version start their children on it.
+    Parent(String),
 }
 
-/// How thoroughly to look for runs.
-#[derive(Clone, Copy)]
-pub(super) enum Search<'a> {
-    /// Reads only the run index.
-    OpenRuns,
-    /// Reads the whole table. `was_current` are the versions that this command has replaced.
-    AllRuns { was_current: &'a BTreeSet<String> },
+/// When a version counts as unused by clients, which the tool cannot see.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Clients<'v> {
+    /// When it was replaced so long ago, and no client has used it since then.
+    IdleFor(Duration),
+    /// When none has used it within a day and after its replacement. The clients of the versions with these ids were replaced just
+    /// now, and have had no time to show themselves, so for those any start within a day counts.
+    Switched { just_now: &'v BTreeSet<String> },
 }
 
-impl Earlier {
-    pub(super) fn short(&self) -> &str {
-        short(&self.id)
+/// The questions to the stores about some versions.
+pub(crate) fn questions(versions: &[&Version], search: Search) -> Result<Vec<agent::Version>, Trouble> {
+    let mut questions = Vec::new();
+    for version in versions {
+        questions.extend(version.places()?.into_iter().map(|place| agent::Version { place, search }));
     }
-
-    /// Why the version must stay, if it must.
-    pub(super) fn need(&self) -> Option<String> {
-        let Use { open_run, failed_run, recent_run, has_schedule, .. } = &self.found;
-        let of_run = |key: &Option<String>, what: &str| {
-            key.as_ref().map(|key| format!("the run `{}` {what}", typable(key)))
-        };
-
-        of_run(open_run, "is open")
-            .or_else(|| of_run(failed_run, "can be redriven"))
-            .or_else(|| {
-                of_run(
-                    recent_run,
-                    "was started on it within the last day, perhaps by a client of that version",
-                )
-            })
-            .or_else(|| has_schedule.then(|| "it starts the runs of a schedule".to_owned()))
-    }
-
-    /// Whether the version is left from a release that has not got as far as the check of its functions.
-    pub(super) fn is_abandoned(&self) -> bool {
-        !self.was_released && self.need().is_none()
-    }
+    Ok(questions)
 }
 
-/// The ids of the deployments that these programs make: one for each workflow.
-pub(crate) fn current_ids(programs: &Programs) -> BTreeSet<String> {
-    let described = programs.workflows.iter().filter_map(|workflow| workflow.described.first());
-    described.map(|described| described.deployment().to_owned()).collect()
+/// Gives each version the answers to its [`questions`].
+pub(crate) fn found(versions: &[&Version], answers: Vec<Use>) -> Found {
+    let mut answers = answers.into_iter();
+    let of_version = |version: &&Version| {
+        (version.id.clone(), answers.by_ref().take(version.homes.len().max(1)).collect())
+    };
+    versions.iter().map(of_version).collect()
 }
 
-/// The versions in the work folder, apart from the `current` ones, each with what needs it.
-pub(super) fn earlier(
-    session: &Session,
-    current: &BTreeSet<String>,
-    record: &Record,
-    search: Search<'_>,
-) -> Result<Vec<Earlier>, Trouble> {
-    let mut all = Vec::new();
+/// What needs each version that was `found`. `None` if the version can go. All other versions of the deployment stay.
+pub(crate) fn judge(
+    deployment: &Deployment,
+    found: &Found,
+    clients: Clients<'_>,
+    now: SystemTime,
+) -> BTreeMap<String, Option<Need>> {
+    let of_version = |(id, uses): (&String, &Vec<Use>)| {
+        let by_work = uses.iter().find_map(Need::of_work);
+        (id.clone(), by_work.or_else(|| Need::of_clients(&deployment.versions[id], uses, clients, now)))
+    };
+    let mut needs: BTreeMap<_, _> = found.iter().map(of_version).collect();
 
-    for (id, entry) in entries(session)?.into_iter().filter(|(id, _)| !current.contains(id)) {
-        let started_after = match search {
-            Search::OpenRuns => None,
-            Search::AllRuns { was_current } => {
-                Some(start_of_recent_runs(record, &id, was_current.contains(&id)))
-            }
-        };
-        let name = entry.short().to_owned();
-        let places = parts_of(entry, &name, true).map_err(Trouble::new)?;
-        let versions = places.into_iter().map(|place| Version { place, started_after }).collect();
-
-        // The table of a first release that was interrupted may not exist.
-        let was_released = record.versions.contains_key(&id);
-        let found = match session.agent.ask::<Vec<Use>>(&Request::FindUses(versions)) {
-            Err(_) if !was_released && !has_stores(session)? => Use::default(),
-            uses => uses?.pop().unwrap_or_default(),
-        };
-        all.push(Earlier { id, was_released, found });
-    }
-    Ok(all)
-}
-
-/// Refuses a lock file that lacks a version with open runs, as after a rollback that has reverted that file too.
-pub(super) fn check_lock_files(earlier: &[Earlier]) -> Result<(), Trouble> {
-    for Use { open_run, missing_in_lock, .. } in earlier.iter().map(|version| &version.found) {
-        if let (Some(key), Some(hash)) = (open_run, missing_in_lock) {
-            return Err(Trouble::new(format!(
-                "the lock file lacks the version {hash}, on which the run `{}` is open",
-                typable(key)
-            ))
-            .hint(
-                "restore the lock file of the last release, also for a rollback, and run `cargo run -- lock`",
-            ));
+    // A version names all its descendants, so one pass is enough.
+    let staying = deployment.live().filter(|version| needs.get(&version.id).is_none_or(Option::is_some));
+    for parent in Vec::from_iter(staying) {
+        for child in &parent.children {
+            needs
+                .entry(child.clone())
+                .and_modify(|need| _ = need.get_or_insert(Need::Parent(parent.short().to_owned())));
         }
     }
-    Ok(())
+    needs
 }
 
-/// The entry of each version, by its id. All providers have the same facts about a version, but only one has its URL.
-fn entries(session: &Session) -> Result<BTreeMap<String, Entry>, Trouble> {
-    let mut entries = BTreeMap::<String, Entry>::new();
+/// The newest start by a client that the stores or an earlier release have seen.
+pub(crate) fn last_start(version: &Version, uses: &[Use]) -> Option<SystemTime> {
+    uses.iter().map(|found| found.last_start).fold(version.last_start, Option::max)
+}
 
-    for provider in session.folder.providers() {
-        for entry in deployments::Earlier::read(&session.folder.root(provider), "")?.others {
-            if entries.get(entry.id()).is_none_or(|other| !other.has_own_url()) {
-                entries.insert(entry.id().to_owned(), entry);
+impl Need {
+    /// The work that would be lost with a version.
+    pub(crate) fn of_runs(found: &Use) -> Option<Self> {
+        let open = found.open_run.clone().map(Need::OpenRun);
+        open.or(found.failed_run.clone().map(Need::FailedRun))
+    }
+
+    fn of_work(found: &Use) -> Option<Self> {
+        Need::of_runs(found)
+            .or(found.run_with_tickets.clone().map(Need::Tickets))
+            .or(found.schedule.clone().map(Need::Schedule))
+            .or(found.has_workers.then_some(Need::Workers))
+    }
+
+    fn of_clients(version: &Version, uses: &[Use], clients: Clients<'_>, now: SystemTime) -> Option<Self> {
+        let started = last_start(version, uses)?;
+        let age = now.duration_since(started).unwrap_or_default();
+
+        let is_used = match (clients, version.status) {
+            (Clients::IdleFor(idle), _) => age < idle,
+            (Clients::Switched { just_now }, Status::Earlier { replaced_at })
+                if !just_now.contains(&version.id) =>
+            {
+                age < DAY && started > replaced_at
             }
+            (Clients::Switched { .. }, _) => age < DAY,
+        };
+        is_used.then_some(Need::Client(age))
+    }
+}
+
+impl fmt::Display for Need {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = match self {
+            Need::OpenRun(key) => format!("the run `{}` is open", typable(key)),
+            Need::FailedRun(key) => format!("the run `{}` can be redriven", typable(key)),
+            Need::Tickets(key) => format!("the run `{}` may have sent tickets with its URL", typable(key)),
+            Need::Schedule(workflow) => format!("it starts the scheduled runs of `{workflow}`"),
+            Need::Workers => "its workers still run".to_owned(),
+            Need::Client(age) if *age < DAY => {
+                "a client has started a run on it within the last day".to_owned()
+            }
+            Need::Client(age) => {
+                format!("a client has started a run on it {} days ago", age.as_secs().div_ceil(DAY.as_secs()))
+            }
+            Need::Parent(version) => format!("the version {version} starts its children on it"),
+        };
+        formatter.write_str(&text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn day(number: u32) -> SystemTime {
+        SystemTime::UNIX_EPOCH + DAY * number
+    }
+
+    /// The versions `parent` and `child`, which were replaced on day 10.
+    fn family() -> Deployment {
+        let version = |id: &str, children: &[&str]| {
+            let children = children.iter().map(|&child| child.to_owned()).collect();
+            let status = Status::Earlier { replaced_at: day(10) };
+            (id.to_owned(), Version { id: id.to_owned(), status, children, ..Version::default() })
+        };
+        Deployment {
+            versions: [version("parent", &["child"]), version("child", &[])].into(),
+            ..Deployment::default()
         }
     }
-    Ok(entries)
-}
 
-fn has_stores(session: &Session) -> Result<bool, Trouble> {
-    Ok(session.agent.ask::<Option<String>>(&Request::FindStore)?.is_some())
-}
+    fn needs(of_parent: Use, clients: Clients<'_>, now: SystemTime) -> [Option<Need>; 2] {
+        let found = [("parent".to_owned(), vec![of_parent]), ("child".to_owned(), vec![Use::default()])];
+        let needs = judge(&family(), &found.into(), clients, now);
+        ["parent", "child"].map(|id| needs[id].clone())
+    }
 
-/// From when on a run shows that a client still uses a version, in milliseconds since the epoch. The runs from before its
-/// replacement do not show that. But if it was replaced just now, its clients have had no time to show themselves.
-fn start_of_recent_runs(record: &Record, id: &str, was_current: bool) -> u64 {
-    let replaced_at =
-        record.versions.get(id).and_then(|version| version.replaced_at).filter(|_| !was_current);
-    let since = replaced_at.into_iter().fold(SystemTime::now() - LATELY, SystemTime::max);
-    since.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |time| time.as_millis() as u64)
+    fn started_at(time: SystemTime) -> Use {
+        let mut found = Use::default();
+        found.last_start = Some(time);
+        found
+    }
+
+    #[test]
+    fn a_monthly_client_keeps_its_version_and_the_versions_of_its_children() {
+        let on = |today| needs(started_at(day(20)), Clients::IdleFor(35 * DAY), day(today));
+
+        assert_eq!(on(54), [Some(Need::Client(34 * DAY)), Some(Need::Parent("parent".to_owned()))]);
+        assert_eq!(on(55), [None, None]);
+    }
+
+    #[test]
+    fn a_start_before_the_replacement_counts_only_in_the_release_that_replaces() {
+        let (before, now) = (day(10) - Duration::from_secs(60), day(10) + Duration::from_secs(60));
+        let is_needed = |started, just_now: &[&str]| {
+            let just_now = &just_now.iter().map(|&id| id.to_owned()).collect();
+            needs(started_at(started), Clients::Switched { just_now }, now)[0].is_some()
+        };
+
+        assert_eq!(
+            [is_needed(before, &["parent"]), is_needed(before, &[]), is_needed(now, &[])],
+            [true, false, true]
+        );
+    }
 }

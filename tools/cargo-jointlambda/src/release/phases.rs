@@ -1,36 +1,25 @@
-//! The order in which a release changes the accounts. After any prefix of these phases, runs are still served.
+//! The order in which a release changes its target. After any prefix of these phases, runs are still served.
 //!
-//! One plan of each root says which resources change. Each phase applies its share of them with `-target`, and is skipped if that
-//! share is empty. The last phase applies the whole root.
+//! One plan of each root says which resources change. Each phase applies its share of them, and is skipped if that share is
+//! empty. The last phase, which switches the entry points, applies the whole root.
 
-use std::{thread, time::Duration};
+use std::time::Duration;
 
+use jointlambda_providers::deployed::SWEEPER;
 use jointlambda_settings::agent::Request;
 
 use super::{
-    roots::{Plans, Roots},
-    say,
-    session::Session,
-    terraform::Change,
+    roots::Roots,
+    target::{Action, Change, Plans},
 };
 use crate::{
-    build::modules::module_in,
-    platform::Provider,
-    terraform::{
-        entrance::{Entrance, PUBLIC_URLS},
-        guards, identity,
-    },
+    deployment::{Deployment, Module, Status},
+    package::{described::Entrance, platform::Provider, program::Programs},
+    render::terraform::entrance::PUBLIC_URLS,
+    terminal::say,
     trouble::Trouble,
 };
 
-/// The resources whose deletion loses runs.
-const STORES: [&str; 5] = [
-    "aws_dynamodb_table",
-    "aws_s3_bucket",
-    "alicloud_ots_instance",
-    "alicloud_ots_table",
-    "alicloud_oss_bucket",
-];
 /// The resources that make a sweeper run. A version's first sweep takes the schedules over, so these are entry points.
 const TIMERS: [&str; 2] = ["aws_cloudwatch_event_target.sweep", "alicloud_fcv3_trigger.sweep"];
 
@@ -39,113 +28,103 @@ const TIMERS: [&str; 2] = ["aws_cloudwatch_event_target.sweep", "alicloud_fcv3_t
 const CHECKS: u32 = 6;
 const BETWEEN_CHECKS: Duration = Duration::from_secs(10);
 
-/// Refuses plans that would delete a store.
-pub(super) fn refuse_losses(plans: &Plans) -> Result<(), Trouble> {
-    let is_loss =
-        |change: &&Change| change.deletes() && is_of_store(change) && STORES.contains(&change.kind.as_str());
-    let lost: Vec<_> =
-        plans.values().flatten().filter(is_loss).map(|change| change.address.clone()).collect();
-    if lost.is_empty() {
-        return Ok(());
-    }
-
-    Err(Trouble::new("this release would delete a store, with all its runs")
-        .details(lost)
-        .hint("restore the deployed names in the settings; only `destroy --stores` deletes data"))
+/// When a change to functions is applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Phase {
+    /// Before the check. No run depends on these functions yet, or the check needs them.
+    Trial,
+    /// After the check, because these functions serve runs.
+    Replacement,
 }
 
-/// Applies what functions need to exist: the stores, the keys for the other cloud, and the URLs for signals.
-pub(super) fn apply_foundation(roots: &Roots<'_>, plans: &Plans) -> Result<(), Trouble> {
-    for (&provider, changes) in plans {
-        let root = module_in(&roots.path(provider));
-        let has_changes =
-            |module: &String| changes.iter().any(|change| change.module == *module && !change.deletes());
-        let mut modules = guards::modules(&root, "store-");
-        modules.retain(has_changes);
+/// The addresses of what functions need to exist: the stores, the keys for the other cloud, and the URLs for signals.
+pub(super) fn foundation(roots: Roots<'_>, provider: Provider, changes: &[Change]) -> Vec<String> {
+    let deployment = &roots.record.deployment;
+    let root = &deployment.roots[&provider];
+    let has_changes = |module: &Module| {
+        changes.iter().any(|change| change.module.as_ref() == Some(module) && !change.deletes())
+    };
+    let mut modules = Vec::from_iter(root.stores.keys().filter(|store| has_changes(store)));
 
-        // Terraform writes an output at the end of its command, so an output may be missing although its resources exist.
-        let identity = guards::modules(&root, identity::MODULE).into_iter();
-        modules.extend(identity.filter(|module| has_changes(module) || roots.key_of(provider).is_none()));
+    // Terraform writes an output at the end of its command, so an output may be missing although its resources exist.
+    if deployment.keys.generations().is_some()
+        && (has_changes(&Module::Identity) || roots.key_of(provider).is_none())
+    {
+        modules.push(&Module::Identity);
+    }
 
-        // An existing function for signals is an entry point, and is updated last.
-        let urls = roots.output(provider, PUBLIC_URLS);
-        let mut workflows = root["output"][PUBLIC_URLS]["value"].as_object().into_iter().flatten();
+    // An existing function for signals is an entry point, and is updated last.
+    let urls = roots.target.output(provider, PUBLIC_URLS);
+    let signals = root.entry_points.iter().filter(|(module, _)| module.entrance() == Some(Entrance::Signals));
+    for (module, entry_point) in signals {
         let creates_url = changes.iter().any(|change| {
             let is_url = ["aws_lambda_function_url", "alicloud_fcv3_trigger"].contains(&change.kind.as_str());
-            is_url && change.action != "update" && change.action != "delete" && is_of_signals(change)
+            is_url
+                && change.module.as_ref() == Some(module)
+                && !matches!(change.action, Action::Update | Action::Delete)
         });
-        if creates_url || workflows.any(|(workflow, _)| urls.get(workflow).is_none()) {
-            modules.extend(guards::modules(&root, "callbacks-"));
-        }
-
-        if !modules.is_empty() {
-            say(&format!("Applying the stores and the keys on {}", provider.name()));
-            roots
-                .apply(provider, &Vec::from_iter(modules.iter().map(|module| format!("module.{module}"))))?;
-        }
+        modules.extend((creates_url || urls.get(&entry_point.workflow).is_none()).then_some(module));
     }
-    Ok(())
+    modules.into_iter().map(Module::address).collect()
 }
 
-/// Applies the functions of all versions, and the roles of the entry points. Runs start on the `homes`, so those come last.
-pub(super) fn apply_functions(roots: &Roots<'_>, plans: &Plans, homes: &[Provider]) -> Result<(), Trouble> {
-    let mut providers = Vec::from_iter(plans.keys().copied());
-    providers.sort_by_key(|provider| homes.contains(provider));
+/// The phase of a change. `None` if the change is to no function, or belongs to the switch.
+///
+/// All functions of a version have one binary and one environment. So where new code replaces working code, the sweeper tries it
+/// first, and runs keep the working code if it fails. Only a function with an image has to try its own code.
+pub(super) fn phase_of(change: &Change, deployment: &Deployment, programs: &Programs) -> Option<Phase> {
+    // A new role needs some seconds before a function can use it.
+    let is_role = ["aws_iam_", "alicloud_ram_"].iter().any(|start| change.kind.starts_with(start));
+    let is_timer = TIMERS.iter().any(|timer| change.address.ends_with(timer));
 
-    for provider in providers {
-        let changes = plans[&provider].iter().filter(|change| belongs_to_functions(change));
-        let targets: Vec<_> = changes.map(|change| change.address.clone()).collect();
+    let short = match &change.module {
+        _ if change.action == Action::Delete || is_timer => return None,
+        Some(Module::EntryPoint(..)) if is_role => return Some(Phase::Trial),
+        Some(Module::Functions { version, .. }) => version,
+        _ => return None,
+    };
+    let Some(part) = programs.each().find(|part| part.described.short_deployment() == short) else {
+        return Some(Phase::Replacement);
+    };
 
-        if !targets.is_empty() {
-            say(&format!("Applying the functions on {}", provider.name()));
-            roots.apply(provider, &targets)?;
-        }
-    }
-    Ok(())
+    let is_new = deployment.versions[part.described.deployment()].status == Status::Unchecked;
+    let has_image = part
+        .described
+        .functions
+        .iter()
+        .any(|one| one.function == change.name() && (one.image || one.gpu_gb > 0));
+    let is_tried =
+        change.name() == SWEEPER || is_role || change.kind == "alicloud_oss_bucket_object" || has_image;
+    Some(if is_new || is_tried || change.action == Action::Create {
+        Phase::Trial
+    } else {
+        Phase::Replacement
+    })
+}
+
+/// The providers in the order in which their functions change. Runs start on the homes, so those come last.
+pub(super) fn order(plans: &Plans, programs: &Programs) -> Vec<Provider> {
+    let (mut providers, homes) = (Vec::from_iter(plans.keys().copied()), programs.homes());
+    providers.sort_by_key(|provider| homes.iter().any(|home| home.provider == *provider));
+    providers
 }
 
 /// Waits until the functions of each cloud reach all stores and the functions of the other clouds, with their own keys.
-pub(super) fn check_functions(session: &Session) -> Result<(), Trouble> {
+pub(super) fn check_functions(roots: Roots<'_>) -> Result<(), Trouble> {
     say("Checking that the functions reach all clouds");
+    let request = Request::CheckFunctions(roots.lost.keys().cloned().collect());
 
     for attempt in 1.. {
-        let problems: Vec<String> = session.agent.ask(&Request::CheckFunctions)?;
+        let problems: Vec<String> = roots.target.agent().ask(&request)?;
         let Some(first) = problems.first() else { break };
 
         if attempt == CHECKS {
-            return Err(Trouble::new("the new functions do not work, so the entry points were not switched")
+            return Err(Trouble::new("the new functions do not work")
                 .details(problems)
-                .hint("remove the cause, and repeat this command; `cargo run -- doctor --target clouds` repeats the check"));
+                .hint("remove the cause, and repeat this command; if a whole cloud is lost, pass its name as `--without CLOUD`"));
         }
         say(&format!("  not yet: {first}"));
-        thread::sleep(BETWEEN_CHECKS);
+        roots.target.pause(BETWEEN_CHECKS);
     }
     Ok(())
-}
-
-/// Applies everything else: the URLs, the triggers and the timers, the user's own resources, and all deletions.
-pub(super) fn switch_entry_points(roots: &Roots<'_>, plans: &Plans) -> Result<(), Trouble> {
-    for (&provider, _) in plans.iter().filter(|(_, changes)| !changes.is_empty()) {
-        say(&format!("Switching the entry points on {}", provider.name()));
-        roots.apply(provider, &[])?;
-    }
-    Ok(())
-}
-
-/// Whether a change is to a store, or to one of its guards.
-pub(super) fn is_of_store(change: &Change) -> bool {
-    change.module.starts_with("store-") || change.is_guard() && change.address.contains("-store-")
-}
-
-fn is_of_signals(change: &Change) -> bool {
-    Entrance::of_module(&change.module) == Some(Entrance::Signals)
-}
-
-fn belongs_to_functions(change: &Change) -> bool {
-    let is_timer = TIMERS.iter().any(|timer| change.address.ends_with(timer));
-    // A new role needs some seconds before a function can use it.
-    let is_role = ["aws_iam_", "alicloud_ram_"].iter().any(|start| change.kind.starts_with(start));
-
-    let is_of_version = change.module.starts_with("functions-") && !is_timer;
-    change.action != "delete" && (is_of_version || is_role && Entrance::of_module(&change.module).is_some())
 }

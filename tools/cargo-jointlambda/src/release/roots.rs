@@ -1,223 +1,209 @@
-//! The Terraform roots of a deployment, one for each provider: their variables, their commands and their outputs.
+//! The roots of a deployment on a target: the values of their variables, and their outputs.
 //!
-//! Each root needs outputs of the other: its key, and its URLs for signals. So the variables are written anew for each command.
+//! Each root needs outputs of the other: its key, and its URLs for signals. So the variables are made anew for each command.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value, json};
-use walkdir::WalkDir;
+use jointlambda_providers::deployed::{BEHIND, KEYS};
+use serde_json::{Value, json};
 
 use super::{
-    folder::{self, STATE_FILE, VARIABLES_FILE, failed_to},
     record::Record,
-    say,
-    session::Session,
-    terraform::Change,
+    target::{Inputs, Plans, Target},
 };
 use crate::{
-    build::shown,
-    platform::Provider,
-    terraform::{
-        entrance::PUBLIC_URLS,
-        identity::{self, key_variables},
-    },
+    deployment::{self, Arguments, Module, Place},
+    package::platform::{Provider, is_cloud_key, key_variables},
+    render::terraform::{entrance::PUBLIC_URLS, identity, overrides::ENVIRONMENTS},
+    terminal::say,
     trouble::Trouble,
 };
 
-/// The file with which a user pins the versions of providers.
-pub(super) const PROVIDER_LOCK_FILE: &str = ".terraform.lock.hcl";
-/// Override files are merged in the order of their names, and this one replaces any backend of the user's.
-const BACKEND_FILE: &str = "zz_override.tf.json";
 /// What a plan takes for a key that the release has yet to create.
 const NOT_YET: &str = "known-after-apply";
 
-/// What Terraform would change in each root.
-pub(super) type Plans = BTreeMap<Provider, Vec<Change>>;
-
-pub(super) struct Roots<'s> {
-    session: &'s Session,
-    record: &'s Record,
-    /// Values that count before those of the settings.
-    overrides: Map<String, Value>,
+#[derive(Clone, Copy)]
+pub(super) struct Roots<'r> {
+    pub(super) target: &'r dyn Target,
+    pub(super) record: &'r Record,
+    /// The places that are lost. Nothing is asked of those.
+    pub(super) lost: &'r BTreeMap<String, Place>,
 }
 
-impl<'s> Roots<'s> {
-    pub(super) fn new(session: &'s Session, record: &'s Record) -> Self {
-        Roots { session, record, overrides: Map::new() }
-    }
-
-    pub(super) fn with_variable(mut self, name: &str, value: impl Into<Value>) -> Self {
-        self.overrides.insert(name.to_owned(), value.into());
-        self
-    }
-
-    pub(super) fn providers(&self) -> Vec<Provider> {
-        self.session.folder.providers()
-    }
-
-    pub(super) fn path(&self, provider: Provider) -> PathBuf {
-        self.session.folder.root(provider)
-    }
-
-    /// Adds the user's files from the folders in `own` to the roots, and installs their providers.
-    pub(super) fn init(&self, own: Option<&Path>) -> Result<(), Trouble> {
-        for provider in self.providers() {
-            let root = self.path(provider);
-            own.iter().try_for_each(|own| copy_own_files(&own.join(provider.id()), &root))?;
-
-            let backend = root.join(BACKEND_FILE);
-            let local = json!({ "terraform": { "backend": { "local": {} } } });
-            fs::write(&backend, local.to_string()).map_err(|error| failed_to("write", &backend, &error))?;
-
-            say(&format!("Initialising Terraform for {}", provider.name()));
-            self.run(provider, &["init", "-no-color"], &[], false)?;
-        }
-        Ok(())
-    }
-
-    /// Plans each root, with more `flags`.
-    pub(super) fn plan(&self, flags: &[&str]) -> Result<Plans, Trouble> {
-        let arguments = [&["plan", "-json"], flags].concat();
-
-        let plan = |provider: Provider| {
-            say(&format!("Planning on {}", provider.name()));
-            Ok((provider, self.run(provider, &arguments, &[], false)?))
+impl Roots<'_> {
+    /// The providers that can be reached.
+    pub(super) fn providers(self) -> Vec<Provider> {
+        let is_reached = |provider: &Provider| {
+            let mut places =
+                self.record.deployment.roots[provider].stores.values().map(|store| &store.region);
+            !self.has_lost_region(*provider) || places.any(|region| !self.is_lost(*provider, region))
         };
-        self.providers().into_iter().map(plan).collect()
+        self.record.deployment.roots.keys().copied().filter(is_reached).collect()
     }
 
-    /// Applies the resources at these addresses and what they depend on, or the whole root if there are no `targets`.
-    pub(super) fn apply(&self, provider: Provider, targets: &[String]) -> Result<(), Trouble> {
-        self.run(provider, &["apply", "-json", "-auto-approve"], targets, true).map(drop)
+    pub(super) fn prepare(self) -> Result<(), Trouble> {
+        self.providers().into_iter().try_for_each(|provider| self.target.prepare(&self.inputs(provider)))
     }
 
-    /// Applies all roots, after a build that has removed something from them.
-    pub(super) fn apply_all(&self) -> Result<(), Trouble> {
-        self.providers().into_iter().try_for_each(|provider| self.apply(provider, &[]))
+    pub(super) fn plan(self) -> Result<Plans, Trouble> {
+        let mut plans = Plans::new();
+
+        for provider in self.providers() {
+            let mut changes = self.target.plan(&self.inputs(provider))?;
+            changes.retain(|change| {
+                let place = change
+                    .module
+                    .as_ref()
+                    .and_then(|module| self.record.deployment.place_of(provider, module));
+                place.is_none_or(|place| !self.is_lost(provider, &place.region))
+            });
+            plans.insert(provider, changes);
+        }
+        Ok(plans)
     }
 
-    /// Destroys the resources at these addresses, or the whole root if there are no `targets`.
-    pub(super) fn destroy(&self, provider: Provider, targets: &[String]) -> Result<(), Trouble> {
-        self.run(provider, &["destroy", "-json", "-auto-approve"], targets, true).map(drop)
+    /// Applies the resources at some addresses, if there are any. `begun` are the modules that an interrupted release has begun.
+    pub(super) fn apply(
+        self,
+        provider: Provider,
+        what: &str,
+        targets: &[String],
+        begun: &BTreeSet<Module>,
+    ) -> Result<(), Trouble> {
+        if targets.is_empty() {
+            return Ok(());
+        }
+        say(&format!("Applying {what} on {}", provider.name()));
+        self.target.apply(&self.inputs(provider), targets, &|module| is_ours(module, begun))
     }
 
-    /// An output in the state of a root, or `null`.
-    pub(super) fn output(&self, provider: Provider, name: &str) -> Value {
-        let state = fs::read(self.path(provider).join(STATE_FILE)).unwrap_or_default();
-        let mut state: Value = serde_json::from_slice(&state).unwrap_or_default();
-        state.pointer_mut(&format!("/outputs/{name}/value")).map(Value::take).unwrap_or_default()
+    /// Applies a whole root, except what is in a lost region.
+    pub(super) fn apply_all(self, provider: Provider, begun: &BTreeSet<Module>) -> Result<(), Trouble> {
+        let mut targets = Vec::new();
+        if self.has_lost_region(provider) {
+            targets.extend(self.plan()?.remove(&provider).into_iter().flatten().map(|change| change.address));
+            if targets.is_empty() {
+                return Ok(());
+            }
+        }
+        self.target.apply(&self.inputs(provider), &targets, &|module| is_ours(module, begun))
     }
 
     /// The values of an output of all roots that is a map by workflow.
-    pub(super) fn by_workflow(&self, name: &str) -> Map<String, Value> {
-        let of_root = |provider| self.output(provider, name).as_object().cloned().unwrap_or_default();
-        self.providers().into_iter().flat_map(of_root).collect()
+    pub(super) fn by_workflow(self, name: &str) -> Arguments {
+        let of_root = |&provider| self.target.output(provider, name).as_object().cloned().unwrap_or_default();
+        self.record.deployment.roots.keys().flat_map(of_root).collect()
     }
 
     /// The variables with the current key of a provider's user, once that key exists.
-    pub(super) fn key_of(&self, provider: Provider) -> Option<Map<String, Value>> {
-        let key = self.output(provider, identity::OUTPUT);
-        let is_current = key["generation"] == self.record.cloud_keys.generations()?.current;
-        key["variables"].as_object().filter(|_| is_current).cloned()
+    pub(super) fn key_of(self, provider: Provider) -> Option<BTreeMap<String, String>> {
+        let mut key = self.target.output(provider, identity::OUTPUT);
+        let is_current = key["generation"] == self.record.deployment.keys.generations()?.current;
+        is_current.then(|| serde_json::from_value(key["variables"].take()).ok())?
     }
 
-    fn run(
-        &self,
-        provider: Provider,
-        arguments: &[&str],
-        targets: &[String],
-        is_leased: bool,
-    ) -> Result<Vec<Change>, Trouble> {
-        let (root, variables) = (self.path(provider), self.variables(provider));
-        let file = root.join(VARIABLES_FILE);
-        fs::write(&file, json!(variables).to_string()).map_err(|error| failed_to("write", &file, &error))?;
+    pub(super) fn inputs(self, provider: Provider) -> Inputs {
+        let (deployment, shared) = (&self.record.deployment, self.shared_environment(provider));
+        let root = &deployment.roots[&provider];
 
-        let keys = self.providers().into_iter().filter_map(|provider| self.key_of(provider)).flatten();
-        let keys = keys.filter_map(|(_, value)| value.as_str().map(str::to_owned));
-        let secrets: Vec<_> = self.record.secret_texts().map(str::to_owned).chain(keys).collect();
-
-        let targets = targets.iter().map(|address| format!("-target={address}"));
-        let arguments: Vec<_> =
-            arguments.iter().map(|&argument| argument.to_owned()).chain(targets).collect();
-        let messages =
-            self.session.terraform.run(&root, &arguments, &self.session.agent, is_leased, &secrets)?;
-
-        // A misspelt variable would leave its default in force, such as a URL that is open to everyone.
-        let of_settings = self.session.deploy().root(provider).filter(|_| !self.record.is_destroyed);
-        match messages
-            .undeclared
-            .iter()
-            .find(|name| of_settings.is_some_and(|root| root.variables.contains_key(*name)))
-        {
-            Some(name) => Err(Trouble::new(format!(
-                "`[deploy.{provider}]` has `{name}`, and Terraform has no such variable"
-            ))
-            .hint("correct its name, or declare it in a file of your own")),
-            None => Ok(messages.changes),
-        }
-    }
-
-    fn variables(&self, provider: Provider) -> Map<String, Value> {
-        let secrets = self.record.secrets.get(&provider);
-        let mut variables = secrets.map(|secrets| secrets.variables.clone()).unwrap_or_default();
-        variables
-            .extend(self.session.deploy().root(provider).into_iter().flat_map(|root| root.variables.clone()));
-        variables.extend(self.overrides.clone());
-
-        let mut take = |name: &str| {
-            variables.remove(name).and_then(|value| value.as_object().cloned()).unwrap_or_default()
-        };
-        let (mut environment, own_urls) = (take("environment"), take(PUBLIC_URLS));
-
-        let stored = secrets.into_iter().flat_map(|secrets| &secrets.environment);
-        environment.extend(stored.map(|(name, value)| (name.clone(), value.as_str().into())));
-        if self.record.cloud_keys.generations().is_some() {
-            for other in self.providers().into_iter().filter(|other| *other != provider) {
-                let names = key_variables(other).into_iter().flatten();
-                environment.extend(
-                    self.key_of(other)
-                        .unwrap_or_else(|| names.map(|name| (name.into(), NOT_YET.into())).collect()),
-                );
-            }
-        }
+        let mut variables =
+            self.record.secrets.get(&provider).map(|secrets| secrets.variables.clone()).unwrap_or_default();
+        variables.extend(root.inputs.variables.clone());
 
         let mut urls = self.by_workflow(PUBLIC_URLS);
-        urls.extend(own_urls);
+        urls.extend(variables.get(PUBLIC_URLS).and_then(Value::as_object).cloned().unwrap_or_default());
 
+        let of_versions = deployment
+            .functions_on(provider)
+            .map(|(version, own)| (version.module(own), &own.inputs, &own.region));
+        let of_entry_points =
+            root.entry_points.iter().map(|(module, own)| (module.clone(), &own.inputs, &own.region));
+        let environments = of_versions.chain(of_entry_points).map(|(module, inputs, region)| {
+            let mut environment = self.environment(provider, inputs, &shared);
+            environment.extend(self.avoided_from(provider, region).map(|names| (BEHIND.to_owned(), names)));
+            (module.to_string(), json!(environment))
+        });
+
+        variables.insert(ENVIRONMENTS.into(), environments.collect());
+        variables.insert("environment".into(), json!(self.environment(provider, &root.inputs, &shared)));
         variables.insert("keys".into(), self.record.signing_secret.as_str().into());
-        variables.insert("environment".into(), environment.into());
         variables.insert(PUBLIC_URLS.into(), urls.into());
-        variables
+
+        let keys = deployment
+            .roots
+            .keys()
+            .filter_map(|&provider| self.key_of(provider))
+            .flat_map(BTreeMap::into_values);
+        let secrets = self.record.secret_texts().map(str::to_owned).chain(keys).collect();
+        Inputs { provider, variables, secrets, has_lost_region: self.has_lost_region(provider) }
+    }
+
+    /// How many bytes the variables that a release adds take in the environment of a new function.
+    pub(super) fn environment_bytes(self, provider: Provider) -> usize {
+        let inputs = &self.record.deployment.roots[&provider].inputs;
+        let mut environment = self.environment(provider, inputs, &self.shared_environment(provider));
+        environment.insert(KEYS.to_owned(), self.record.signing_secret.clone());
+        json!(environment).to_string().len()
+    }
+
+    fn environment(
+        self,
+        provider: Provider,
+        inputs: &deployment::Inputs,
+        shared: &BTreeMap<String, String>,
+    ) -> BTreeMap<String, String> {
+        let mut environment = shared.clone();
+        let written = inputs.variables.get("environment").and_then(Value::as_object).into_iter().flatten();
+        environment.extend(
+            written.map(|(name, value)| (name.clone(), value.as_str().unwrap_or_default().to_owned())),
+        );
+
+        let stored =
+            self.record.secrets.get(&provider).into_iter().flat_map(|secrets| secrets.environment.clone());
+        environment.extend(stored.filter(|(name, _)| inputs.secrets.contains(name)));
+        environment
+    }
+
+    /// What all functions on a provider get: the key for the other provider, and what the target needs.
+    fn shared_environment(self, provider: Provider) -> BTreeMap<String, String> {
+        let mut environment = self.target.environment(provider);
+        let stored =
+            self.record.secrets.get(&provider).into_iter().flat_map(|secrets| secrets.environment.clone());
+        environment.extend(stored.filter(|(name, _)| is_cloud_key(name)));
+
+        if self.record.deployment.keys.generations().is_some() {
+            for &other in self.record.deployment.roots.keys().filter(|other| **other != provider) {
+                let not_yet = || {
+                    key_variables(other)
+                        .into_iter()
+                        .flatten()
+                        .map(|name| (name.into(), NOT_YET.into()))
+                        .collect()
+                };
+                environment.extend(self.key_of(other).unwrap_or_else(not_yet));
+            }
+        }
+        environment
+    }
+
+    /// The names of the clouds to which the functions in a region must send no work, if there are any.
+    fn avoided_from(self, provider: Provider, region: &str) -> Option<String> {
+        let behind = self.record.deployment.behind.iter();
+        let others = behind.filter(|(_, place)| (place.provider, &*place.region) != (provider, region));
+        Some(Vec::from_iter(others.map(|(name, _)| name.as_str())).join(","))
+            .filter(|names| !names.is_empty())
+    }
+
+    fn is_lost(self, provider: Provider, region: &str) -> bool {
+        self.lost.values().any(|place| place.provider == provider && place.region == region)
+    }
+
+    fn has_lost_region(self, provider: Provider) -> bool {
+        self.lost.values().any(|place| place.provider == provider)
     }
 }
 
-/// Copies the user's own Terraform into a root.
-fn copy_own_files(own: &Path, root: &Path) -> Result<(), Trouble> {
-    let entries = WalkDir::new(own)
-        .follow_links(true)
-        .into_iter()
-        .filter_entry(|entry| entry.file_name() != ".terraform");
-
-    for file in
-        entries.flatten().filter(|entry| entry.file_type().is_file()).map(walkdir::DirEntry::into_path)
-    {
-        let name = file.strip_prefix(own).expect("it is below");
-        let text = name.to_string_lossy();
-
-        if text.contains(".tfvars") || text.contains(".tfstate") {
-            return Err(Trouble::new(format!("`deploy` would not use {}", shown(&file)))
-                .hint("remove it: variables go into `[deploy.PROVIDER]` of the settings, and the state is in the account"));
-        }
-        if root.join(name).exists() && text != PROVIDER_LOCK_FILE {
-            return Err(
-                Trouble::new(format!("{} has the name of a generated file", shown(&file))).hint("rename it")
-            );
-        }
-        folder::copy(&file, &root.join(name))?;
-    }
-    Ok(())
+/// The names of functions and users have digits that only this deployment has. Anything else may be somebody's own.
+fn is_ours(module: &Module, begun: &BTreeSet<Module>) -> bool {
+    matches!(module, Module::Functions { .. } | Module::Identity) || begun.contains(module)
 }

@@ -2,11 +2,13 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use super::shown;
 use crate::{
-    image::{self, Context},
-    output::Files,
-    program::{Part, Program},
+    package::program::{Part, Program},
+    render::{
+        files::Files,
+        image::{self, Context},
+    },
+    terminal::shown,
     trouble::Trouble,
 };
 
@@ -68,6 +70,6 @@ fn push(tag: &str, platform: &str, folder: &str) -> String {
 }
 
 /// The folder from which the image of a deployment is built.
-pub(super) fn folder(top: &str, deployment: &str) -> String {
+fn folder(top: &str, deployment: &str) -> String {
     format!("{top}/{deployment}/image")
 }

@@ -1,7 +1,7 @@
 //! The output files: which ones to write, which ones exist already, and which ones must not be overwritten.
 //!
-//! A record in the output directory lists every file that the tool has written, with its hash. If a file is
-//! not in the record, or its hash differs, somebody else has written or changed it. The tool may only append
+//! The manifest of the output folder lists every file that the tool has written, with its hash. If a file is
+//! not in the manifest, or its hash differs, somebody else has written or changed it. The tool may only append
 //! to such a file.
 
 use std::{
@@ -11,33 +11,24 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use jointlambda_settings::deploy::BuildSection;
-use serde::{Deserialize, Serialize};
+use jointlambda_settings::FILE;
+use serde::Serialize;
 
-use crate::{package::sha256, settings::FILE as SETTINGS, trouble::Trouble};
+use crate::{
+    deployment::{Deployment, MANIFEST, Manifest},
+    digits::sha256,
+    trouble::Trouble,
+};
 
-/// The record, in the output directory.
-const RECORD: &str = ".jointlambda.json";
-
-/// The files for the output directory: contents by path.
-#[derive(Debug, Default)]
+/// The files for the output folder. Any other file that the tool has written there is removed, unless it is kept.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Files {
+    /// Contents by path.
     wanted: BTreeMap<String, Vec<u8>>,
     /// The files that are executable.
     programs: BTreeSet<String>,
-    unwanted: Vec<String>,
-    /// The folders in which the tool removes the files of earlier builds that are not wanted.
-    folders: Vec<String>,
-    /// The name of the package's file of which the settings are a copy.
-    pub(crate) settings_from: Option<String>,
-    pub(crate) built_for: Option<BuiltFor>,
-}
-
-/// What the functions of a package were compiled for. The next build keeps that, unless it is told otherwise.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct BuiltFor {
-    pub(crate) package: String,
-    pub(crate) platforms: BuildSection,
+    /// What the paths of the kept files begin with.
+    kept: Vec<String>,
 }
 
 /// The change to one file.
@@ -69,44 +60,23 @@ impl Action {
     }
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Record {
-    /// Paths below the output directory, with the SHA-256 of the written content.
-    written: BTreeMap<String, String>,
-    /// The name of the package's file of which the written settings are a copy.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    settings_from: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    built_for: Option<BuiltFor>,
-}
-
-/// What the last build into `out` has compiled for, if it has recorded that.
-pub(crate) fn built_for(out: &Path) -> Option<BuiltFor> {
-    Record::read(out).ok()?.built_for
-}
-
-/// The paths of the files that builds have written into `out`, with the record itself.
-pub(crate) fn written(out: &Path) -> Result<Vec<String>, Trouble> {
-    Ok(Record::read(out)?.written.into_keys().chain([RECORD.to_owned()]).collect())
-}
-
-/// The name of the package's file from which the last build has copied the settings in `out`. `None` if the settings
-/// are no such copy, or if somebody has edited them since.
-pub(crate) fn source_of_settings(out: &Path) -> Result<Option<String>, Trouble> {
-    let record = Record::read(out)?;
-    let is_unchanged = found(out, SETTINGS)?.is_some_and(|content| record.is_ours(SETTINGS, &content));
-    Ok(record.settings_from.filter(|_| is_unchanged))
-}
-
 impl Files {
     /// Adds a file. Its path is relative, with `/`.
     pub(crate) fn add(&mut self, path: impl Into<String>, content: impl Into<Vec<u8>>) {
         self.wanted.insert(path.into(), content.into());
     }
 
-    /// The content of a file that was added.
-    pub(crate) fn get(&self, path: &str) -> Option<&[u8]> {
-        self.wanted.get(path).map(Vec::as_slice)
+    pub(crate) fn has(&self, path: &str) -> bool {
+        self.wanted.contains_key(path)
+    }
+
+    /// The files that the tool has written into `out`, and whose paths are `chosen`.
+    pub(crate) fn read(out: &Path, is_chosen: impl Fn(&str) -> bool) -> Result<Self, Trouble> {
+        let mut files = Files::default();
+        for path in Manifest::read(out)?.files.into_keys().filter(|path| is_chosen(path)) {
+            files.wanted.extend(found(out, &path)?.map(|content| (path, content)));
+        }
+        Ok(files)
     }
 
     /// Adds an executable program.
@@ -116,40 +86,41 @@ impl Files {
         self.add(path, content);
     }
 
-    /// Marks a file for removal, unless it is added too.
-    pub(crate) fn remove(&mut self, path: impl Into<String>) {
-        self.unwanted.push(path.into());
+    /// Keeps the files whose paths have a prefix as they are, unless one of them has been added.
+    pub(crate) fn keep(&mut self, prefix: String) {
+        if !self.wanted.keys().any(|path| path.starts_with(&prefix)) {
+            self.kept.push(prefix);
+        }
     }
 
-    /// Marks for removal what earlier builds have written below a folder, unless it is added again.
-    pub(crate) fn remove_rest_of(&mut self, folder: String) {
-        self.folders.push(folder + "/");
+    fn stays(&self, path: &str) -> bool {
+        self.has(path) || self.kept.iter().any(|prefix| path.starts_with(prefix))
     }
 
     /// The changes that writing these files to `out` makes. An error if one of them must not be overwritten.
     pub(crate) fn changes(&self, out: &Path, overwrite: bool) -> Result<Vec<Change>, Trouble> {
-        let record = Record::read(out)?;
+        let written = Manifest::read(out)?.files;
+        let is_ours = |path: &str, content: &[u8]| written.get(path) == Some(&hex::encode(sha256(content)));
+
         let mut changes = Vec::new();
         for (path, content) in &self.wanted {
             let digest = hex::encode(sha256(content));
             let action = match found(out, path)? {
                 None => Action::Create,
                 Some(found) if found == *content && self.has_its_mode(out, path) => Action::Keep,
-                Some(found) if overwrite || record.is_ours(path, &found) || content.starts_with(&found) => {
+                Some(found) if overwrite || is_ours(path, &found) || content.starts_with(&found) => {
                     Action::Update
                 }
-                Some(_) => return Err(foreign(out, path, record.written.contains_key(path))),
+                Some(_) => return Err(foreign(out, path, written.contains_key(path))),
             };
             changes.push(Change { path: path.clone(), action, bytes: content.len(), sha256: digest });
         }
-        let is_left = |path: &&String| {
-            !self.wanted.contains_key(*path) && self.folders.iter().any(|folder| path.starts_with(folder))
-        };
-        let unwanted = self.unwanted.iter().filter(|path| !self.wanted.contains_key(*path));
-        for path in unwanted.chain(record.written.keys().filter(is_left)) {
+
+        // The settings that earlier builds have copied may be the only record of the stores' names.
+        for path in written.keys().filter(|path| !self.stays(path) && *path != FILE) {
             match found(out, path)? {
                 None => {}
-                Some(found) if overwrite || record.is_ours(path, &found) => {
+                Some(found) if overwrite || is_ours(path, &found) => {
                     changes.push(Change {
                         path: path.clone(),
                         action: Action::Remove,
@@ -157,7 +128,7 @@ impl Files {
                         sha256: hex::encode(sha256(&found)),
                     });
                 }
-                Some(_) => return Err(foreign(out, path, record.written.contains_key(path))),
+                Some(_) => return Err(foreign(out, path, written.contains_key(path))),
             }
         }
         Ok(changes)
@@ -168,17 +139,23 @@ impl Files {
         found.is_none_or(|is_executable| is_executable == self.programs.contains(path))
     }
 
-    /// Makes `changes` in `out`. The record is written first, so the tool knows its own files even after a
-    /// crash. Each file is replaced as a whole.
-    pub(crate) fn write(&self, out: &Path, changes: &[Change]) -> Result<(), Trouble> {
+    /// Makes `changes` in `out`, which then has this `deployment`. The new files are listed first, so the tool knows its own files
+    /// even after a crash. Each file is replaced as a whole.
+    pub(crate) fn write(
+        &self,
+        out: &Path,
+        changes: &[Change],
+        deployment: &Deployment,
+    ) -> Result<(), Trouble> {
         fs::create_dir_all(out).map_err(|error| unwritable(out, &error))?;
-        let (settings_from, built_for) = (self.settings_from.clone(), self.built_for.clone());
-        let mut record = Record { settings_from, built_for, ..Record::read(out)? };
+        let save = |manifest: &Manifest| replace(&out.join(MANIFEST), manifest.text().as_bytes(), 0o644);
+
+        let mut manifest = Manifest::read(out)?;
         for change in changes.iter().filter(|change| change.action != Action::Remove) {
-            record.written.insert(change.path.clone(), change.sha256.clone());
+            manifest.files.insert(change.path.clone(), change.sha256.clone());
         }
         for change in changes.iter().filter(|change| change.action == Action::Update) {
-            // Remove the old file first. After a crash, old content under the new record would look like a
+            // Remove the old file first. After a crash, old content under the new digest would look like a
             // change by hand. This is not needed if the new content only appends to the old.
             let path = out.join(&change.path);
             let is_added_to = |found: Vec<u8>| self.wanted[&change.path].starts_with(&found);
@@ -187,7 +164,8 @@ impl Files {
             }
             fs::remove_file(&path).map_err(|error| unwritable(&path, &error))?;
         }
-        record.write(out)?;
+        save(&manifest)?;
+
         for change in changes {
             let path = out.join(&change.path);
             match change.action {
@@ -198,37 +176,13 @@ impl Files {
                 }
                 Action::Remove => {
                     fs::remove_file(&path).map_err(|error| unwritable(&path, &error))?;
-                    record.written.remove(&change.path);
                     remove_empty(out, &path);
                 }
             }
         }
-        record.write(out)
-    }
-}
 
-impl Record {
-    fn read(out: &Path) -> Result<Self, Trouble> {
-        let path = out.join(RECORD);
-        match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
-                Trouble::of(format!("read {}", path.display()), &error)
-                    .hint("restore it, or write to another directory with `--out`")
-            }),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Record::default()),
-            Err(error) => Err(unwritable(&path, &error)),
-        }
-    }
-
-    fn write(&self, out: &Path) -> Result<(), Trouble> {
-        let mut text = serde_json::to_vec_pretty(self).expect("strings serialise");
-        text.push(b'\n');
-        replace(&out.join(RECORD), &text, 0o644)
-    }
-
-    /// Whether a file is still as the tool wrote it.
-    fn is_ours(&self, path: &str, content: &[u8]) -> bool {
-        self.written.get(path).is_some_and(|written| *written == hex::encode(sha256(content)))
+        manifest.files.retain(|path, _| self.stays(path));
+        save(&Manifest::new(manifest.files, deployment.clone()))
     }
 }
 
@@ -325,7 +279,7 @@ mod tests {
 
     fn write(out: &Path, files: &Files) -> Vec<(String, Action)> {
         let changes = files.changes(out, false).unwrap();
-        files.write(out, &changes).unwrap();
+        files.write(out, &changes, &Deployment::default()).unwrap();
         changes.into_iter().map(|change| (change.path, change.action)).collect()
     }
 
@@ -335,20 +289,19 @@ mod tests {
         let out = dir.path().join("a/b");
         write(&out, &files(&[("x/1", "one"), ("2", "two")]));
         let mut next = files(&[("x/y/3", "three"), ("2", "zwei")]);
-        next.remove("x/1");
-        next.remove("never there");
+        next.keep("x/".to_owned());
         let changes = next.changes(&out, false).unwrap();
         let expected = [("2", Action::Update), ("x/y/3", Action::Create), ("x/1", Action::Remove)];
         assert_eq!(actions(&changes), expected);
         assert_eq!(fs::read_to_string(out.join("2")).unwrap(), "two", "planning changes nothing");
-        next.write(&out, &changes).unwrap();
+        next.write(&out, &changes, &Deployment::default()).unwrap();
         assert_eq!(fs::read_to_string(out.join("2")).unwrap(), "zwei");
         assert!(!out.join("x/1").exists());
         let again = next.changes(&out, false).unwrap();
         assert_eq!(actions(&again), [("2", Action::Keep), ("x/y/3", Action::Keep)]);
         let mut nothing = Files::default();
-        nothing.remove("x/y/3");
-        write(&out, &nothing);
+        nothing.keep("2".to_owned());
+        assert_eq!(write(&out, &nothing), [("x/y/3".to_owned(), Action::Remove)]);
         assert!(!out.join("x").exists(), "a folder goes with its last file");
     }
 
@@ -363,9 +316,7 @@ mod tests {
         fs::write(out.join("ours"), "changed").unwrap();
         let lines = files(&[("ours", "2")]).changes(out, false).unwrap_err().lines();
         assert!(lines.contains("was changed after it was written"), "{lines}");
-        let mut removal = Files::default();
-        removal.remove("ours");
-        assert!(removal.changes(out, false).is_err());
+        assert!(Files::default().changes(out, false).is_err());
         let changes = files(&[("ours", "2")]).changes(out, true).unwrap();
         assert_eq!(actions(&changes), [("ours", Action::Update)]);
     }

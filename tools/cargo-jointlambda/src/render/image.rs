@@ -6,11 +6,13 @@ use jointlambda_providers::deployed::BASE_CACHE;
 use walkdir::WalkDir;
 
 use crate::{
-    output::{Files, is_executable},
-    package::sha256,
-    platform::{GLIBC_OF_DEBIAN_12, Version},
-    program::{Part, Program},
-    settings::FILE,
+    digits::sha256,
+    package::{
+        platform::{GLIBC_OF_DEBIAN_12, Version},
+        program::{Part, Program},
+        settings::FILE,
+    },
+    render::files::{Files, is_executable},
     trouble::Trouble,
 };
 
@@ -55,7 +57,7 @@ impl Context {
         let own_base = parts[0].settings.base_image.as_deref().map(checked).transpose()?;
 
         let mut lines = vec![
-            format!("{}# The program needs {needs}.", crate::server::note()),
+            format!("{}# The program needs {needs}.", crate::render::workers::note()),
             format!("FROM {}", own_base.unwrap_or(base(glibc, has_python))),
         ];
         if own_base.is_none() && !has_python {

@@ -1,12 +1,17 @@
-//! What `build` checks and says about a quorum. Its tables, buckets and permissions are those of any store.
+//! What is checked and said about a quorum. Its tables, buckets and permissions are those of any store.
 
 use crate::{
-    program::Part,
+    deployment::Form,
+    package::program::Part,
     trouble::{Trouble, quoted},
 };
 
 /// Checks that a binary can reach the spare. Returns notes for the user.
-pub(super) fn check(Part { described, settings }: Part<'_>, bin: &str) -> Result<Vec<String>, Trouble> {
+pub(super) fn check(
+    Part { described, settings }: Part<'_>,
+    bin: &str,
+    form: Form,
+) -> Result<Vec<String>, Trouble> {
     let Some(spare) = settings.stores().pop() else { return Ok(Vec::new()) };
     let (name, provider) = (&spare.name, spare.provider);
     if !described.backends.contains(&provider) {
@@ -17,10 +22,10 @@ pub(super) fn check(Part { described, settings }: Part<'_>, bin: &str) -> Result
             "pass `--features` with that of the package which turns on `jointlambda/{provider}`"
         )));
     }
-    let mut notes = vec![
-        "a new quorum starts no run before the workflow's `quorum init`: run it when all three stores exist"
-            .to_owned(),
-    ];
+    let init =
+        "a new quorum starts no run before the workflow's `quorum init`: run it when all three stores exist";
+    let mut notes = Vec::from_iter((form != Form::Managed).then(|| init.to_owned()));
+
     let alone = described.functions.iter().filter(|function| function.clouds.len() < 2);
     let alone: Vec<_> = alone.map(|function| function.function.as_str()).collect();
     if !alone.is_empty() {

@@ -1,158 +1,148 @@
-//! Assembles the root of a provider: the calls of its modules, and its guards.
+//! The root of a provider, which calls all its modules, and the files that belong to no version.
 
-use std::path::Path;
-
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{
-    Options,
-    modules::{MODULE_FILE, is_child},
-    versions::Versions,
+    files::Files,
+    terraform::{self, Writer, child, entrance, guards, identity, key_policies, overrides, root::Root},
 };
 use crate::{
-    described::with_hyphens,
-    notes,
-    output::Files,
-    platform::Provider,
-    program::Part,
-    terraform::{
-        self, Writer, child,
-        entrance::{self, Entrance},
-        guards, identity, key_policies,
-        root::{self, Entry, Left},
-    },
+    deployment::{Arguments, Deployment, Form, Functions, Logs, MODULE_FILE, Module, Status},
+    package::platform::Provider,
+    trouble::Trouble,
 };
 
-/// What the root of a provider is made from, beside its deployments.
-pub(super) struct Root<'a> {
-    pub(super) provider: Provider,
-    pub(super) writer: &'a Writer,
-    pub(super) folder: &'a Path,
-    /// The root of the last build, or `null`.
-    pub(super) before: Value,
-    pub(super) options: &'a Options,
-}
+/// Adds the files of a provider that follow from the deployment alone. Returns the folders of the other modules that the root calls.
+pub(super) fn add(
+    files: &mut Files,
+    deployment: &Deployment,
+    provider: Provider,
+) -> Result<Vec<String>, Trouble> {
+    let (writer, own) = (terraform::writer(provider)?, &deployment.roots[&provider]);
+    let name = deployment.owner.as_ref().and_then(|owner| owner.name.as_deref()).unwrap_or_default();
+    let mut root = Root::new(writer.root, name, &own.regions);
+    let mut folders = Vec::new();
 
-impl Root<'_> {
-    pub(super) fn document(
-        &self,
-        files: &mut Files,
-        parts: &[Part<'_>],
-        versions: &Versions,
-        left: Left,
-        notes: &mut Vec<String>,
-    ) -> Value {
-        let Root { writer, before, options, .. } = self;
-        let entries = [&versions.kept[..], &versions.built].concat();
-        let mut document = writer.root.root(&with_hyphens(parts[0].described.owner()), &entries, left);
-
-        for (entry, part) in versions.built.iter().zip(parts) {
-            Entrance::ALL
-                .iter()
-                .for_each(|entrance| entrance.call(writer, &mut document, part.described, entry));
-        }
-        entrance::keep_signals(&mut document, before, &entries);
-        // `deploy` passes the URLs itself. So it can update the function for signals after the functions that hand out its URL.
-        if options.managed.is_none() {
-            entrance::pass_public_urls(&mut document, &entries);
-        }
-        for module in
-            guards::modules(before, "callbacks-").iter().filter(|name| document["module"].get(name).is_none())
-        {
-            files.remove_rest_of(format!("{}/{module}", self.provider));
-        }
-
-        notes.extend(self.notes_of_stores(&document, parts, &versions.built));
-        terraform::overrides::apply(&mut document, &versions.built);
-        versions.logs.iter().for_each(|logs| logs.call(&mut document));
-        self.add_identity(files, &mut document);
-
-        let is_child = is_child(self.folder.parent().unwrap_or(self.folder), options);
-        self.add_guards(&mut document, parts, &versions.removed, is_child);
-        if is_child {
-            notes.extend(self.convert_to_child(&mut document));
-        } else {
-            root::hide_policies(&mut document);
-        }
-        document
+    for (module, store) in &own.stores {
+        root.call_store(module, store);
     }
+    files.add(format!("{provider}/store/{MODULE_FILE}"), terraform::text(&(writer.store)()));
 
-    fn notes_of_stores(&self, document: &Value, parts: &[Part<'_>], built: &[Entry]) -> Vec<String> {
-        let (mut notes, mut used) = (Vec::new(), Vec::new());
-
-        for (entry, part) in built.iter().zip(parts) {
-            for (region, calls) in &entry.regions {
-                let module = calls.store_module(region);
-                // Another workflow may need the longer time.
-                if parts.iter().all(|other| other.described.object_days() <= part.described.object_days()) {
-                    notes.extend(notes::longer(part.described, region, &document["module"][&module]));
-                }
-                used.push(module);
-            }
+    for (version, functions) in deployment.functions_on(provider) {
+        let mut call = functions.call.clone();
+        // A release passes the URLs itself. So it can update the function for signals after the functions that hand out its URL.
+        let signals = functions.signals.as_ref().and_then(|module| own.entry_points.get_key_value(module));
+        if let Some((module, signals)) = signals.filter(|_| deployment.form != Form::Managed) {
+            let url = entrance::public_url(&signals.workflow, &format!("{}.url", module.address()));
+            call.insert(entrance::PUBLIC_URL.to_owned(), url);
         }
 
-        let used: Vec<_> = used.iter().map(String::as_str).collect();
-        notes.extend(
-            notes::unused_stores(&self.before, document, &used).filter(|_| self.options.prunes_all()),
+        overrides::choose_gpu_image(&mut call, version, functions, deployment.form);
+        overrides::apply(
+            &mut call,
+            &version.module(functions),
+            &functions.region,
+            &functions.inputs,
+            deployment,
+            provider,
         );
-        notes
+        folders.push(folder_of(&call));
+        root.call_functions(version, functions, call);
     }
 
-    fn add_identity(&self, files: &mut Files, document: &mut Value) {
-        let Some((name, generations)) =
-            self.options.managed.as_ref().and_then(|managed| managed.identity.as_ref())
-        else {
-            return;
-        };
-        let policy = files.get(&format!("{}/{}", self.provider, key_policies::OF_FUNCTIONS));
-        let policy: Value =
-            serde_json::from_slice(policy.expect("there are two providers")).expect("it is JSON");
+    // If a workflow's home has moved, its output has the URL of the newer function for signals.
+    let mut entry_points = Vec::from_iter(&own.entry_points);
+    entry_points.sort_by_key(|(_, entry_point)| {
+        deployment.versions.get(&entry_point.version).map(|version| match version.status {
+            Status::Earlier { .. } | Status::LogsOnly { .. } => 0,
+            Status::Current => 1,
+            Status::Unchecked => 2,
+        })
+    });
+    for (module, entry_point) in entry_points {
+        let mut call = entry_point.call.clone();
+        overrides::apply(&mut call, module, &entry_point.region, &entry_point.inputs, deployment, provider);
 
-        let module =
-            identity::add(document, (self.provider, self.writer), name, &policy.to_string(), *generations);
-        files.add(format!("{}/{}/{MODULE_FILE}", self.provider, identity::MODULE), terraform::text(&module));
+        let version = deployment.versions.get(&entry_point.version).filter(|version| version.is_live());
+        let functions = version
+            .and_then(|version| Some(version.module(version.functions_in(provider, &entry_point.region)?)));
+        files.keep(format!("{provider}/{module}/"));
+        folders.push(module.to_string());
+        root.call_entry_point(module, entry_point, call, functions.as_ref());
     }
 
-    fn add_guards(&self, document: &mut Value, parts: &[Part<'_>], removed: &[String], is_child: bool) {
-        guards::pin_store_names(document);
-        if !is_child {
-            guards::mark_modules(document, &self.before, |module| {
-                let is_of = |short: &String| module.starts_with(&format!("functions-{short}-"));
-                removed.iter().any(is_of) || (self.options.prune_stores && module.starts_with("store-"))
+    let mut document = root.finish();
+    overrides::declare(&mut document, deployment, provider);
+    add_logs(files, &mut document, deployment, provider, writer);
+    add_keys(files, &mut document, deployment, provider, writer);
+    guards::add(&mut document, deployment, provider, writer);
+
+    if deployment.form == Form::Child {
+        child::convert(&mut document, writer.root, &own.regions);
+        writer.child.inspect(|child| (child.top)(&mut document, &own.regions));
+    } else {
+        terraform::root::hide_policies(&mut document);
+    }
+    files.add(format!("{provider}/{MODULE_FILE}"), terraform::text(&document));
+    Ok(folders)
+}
+
+/// Shrinks the modules of the pruned versions to their log groups, and calls those modules.
+fn add_logs(
+    files: &mut Files,
+    root: &mut Value,
+    deployment: &Deployment,
+    provider: Provider,
+    writer: &Writer,
+) {
+    for version in deployment.versions.values().filter(|version| !version.is_live()) {
+        for functions in version.functions.iter().filter(|functions| functions.provider == provider) {
+            let Functions { logs: Some(Logs { groups, variables }), call, .. } = functions else { continue };
+
+            let module = json!({
+                "//": terraform::note(),
+                "terraform": { "required_providers": { writer.root.name: { "source": writer.root.source } } },
+                "variable": variables,
+                "resource": { Logs::KIND: groups },
             });
-        }
-        if !self.writer.has_deletion_protection {
-            guards::protect_stores(document);
-        }
+            files.add(format!("{provider}/{}/{MODULE_FILE}", folder_of(call)), terraform::text(&module));
 
-        // Only a build for several providers has written this policy.
-        let was_unchecked = self.folder.join(key_policies::OF_FUNCTIONS).exists();
-        guards::require_keys(document, &self.before, &other_providers(self.provider, parts), was_unchecked);
-    }
-
-    fn convert_to_child(&self, document: &mut Value) -> Vec<String> {
-        let spec = self.writer.root;
-        child::convert(document, spec);
-        self.writer.child.inspect(|child| (child.top)(document));
-
-        let mut notes = vec![child::advice(document, spec, self.folder)];
-        if !self.before.is_null() && !child::is_child(&self.before, spec) {
-            notes.push(format!(
-                "{}/{MODULE_FILE} was a root: if you have applied it, move its state into the caller's first",
-                self.provider
-            ));
+            let mut call = call.clone();
+            call.retain(|name, _| {
+                variables.contains_key(name) || ["source", "providers"].contains(&name.as_str())
+            });
+            root["module"][version.module(functions).to_string()] = call.into();
         }
-        notes
     }
 }
 
-/// The providers beside `own` that have a cloud of some workflow, or a store of its quorum.
-fn other_providers(own: Provider, parts: &[Part<'_>]) -> Vec<Provider> {
-    let is_used = |provider: Provider| {
-        parts.iter().any(|Part { settings, .. }| {
-            settings.providers().any(|(_, used)| used == provider)
-                || settings.stores().iter().any(|store| store.provider == provider)
-        })
+/// Adds the policies of keys, and the user whose key a release gives to the other provider.
+fn add_keys(
+    files: &mut Files,
+    root: &mut Value,
+    deployment: &Deployment,
+    provider: Provider,
+    writer: &Writer,
+) {
+    let own = &deployment.roots[&provider];
+    for (file, policy) in &own.policies {
+        files.add(format!("{provider}/{file}"), terraform::text(&key_policies::document(policy, writer)));
+    }
+
+    let policy = own.policies.get(key_policies::OF_FUNCTIONS);
+    let (Some(generations), Some(name), Some(policy)) =
+        (deployment.keys.generations(), &deployment.user, policy)
+    else {
+        return;
     };
-    Provider::ALL.iter().copied().filter(|&provider| provider != own && is_used(provider)).collect()
+    let policy = key_policies::document(policy, writer).to_string();
+    let module = identity::module(provider, writer.root, name, &policy, generations);
+
+    // Users belong to the account, so the provider of any region will do.
+    identity::call(root, writer.root, own.regions.first().expect("a root has a region"));
+    files.add(format!("{provider}/{}/{MODULE_FILE}", Module::Identity), terraform::text(&module));
+}
+
+fn folder_of(call: &Arguments) -> String {
+    call.get("source").and_then(Value::as_str).unwrap_or_default().trim_start_matches("./").to_owned()
 }

@@ -1,43 +1,308 @@
-//! The files for one provider of clouds: the zip and the Terraform modules of each deployment.
-
-use std::{collections::BTreeMap, fs, path::Path};
+//! The folder of a version on one provider, with its zip and its modules, and the modules of the entry points that run its binary.
 
 use aliyun_wire::digest::crc64;
-use serde_json::{Map, Value};
+use jointlambda_settings::{FILE, agent::Queue};
+use serde_json::Value;
 
 use super::{
-    Options,
-    containers::{self, Container},
-    root::Root,
-    versions::Versions,
+    Options, Rendered,
+    containers::Container,
+    notes,
+    terraform::{self, OfChild, Place, Writer, entrance, key_policies},
+    zip,
 };
 use crate::{
-    deployments::{ENTRY_FILE, Earlier},
-    described::Described,
-    notes,
-    output::Files,
-    package::{self, sha256},
-    platform::{Provider, platform, platform_with},
-    program::{Part, Program},
-    settings::{FILE, Settings},
-    terraform::{
-        self, Place, Writer, child,
-        entrance::{self, Entrance},
-        key_policies,
-        root::{Entry, Left, Region, Signals, add_to_store},
+    deployment::{
+        Arguments, Deployment, EntryPoint, Form, Functions, Inputs, Logs, MODULE_FILE, Module, Policy, Store,
+    },
+    digits::sha256,
+    package::{
+        described::Entrance,
+        platform::{Provider, platform, platform_with},
+        program::{Part, Program},
     },
     trouble::Trouble,
 };
 
-pub(super) const ZIP_FILE: &str = "bootstrap.zip";
+const ZIP_FILE: &str = "bootstrap.zip";
 
-/// The document of a Terraform module.
-pub(crate) const MODULE_FILE: &str = "main.tf.json";
+/// What the versions of all workflows of a program have in common.
+pub(super) struct Binary<'a> {
+    program: &'a Program,
+    image: Option<&'a Container>,
+    /// The deployment before this build.
+    earlier: &'a Deployment,
+    options: &'a Options,
+    writer: &'static Writer,
+    child: Option<OfChild>,
+    zip: Vec<u8>,
+    zip_sha256: [u8; 32],
+    zip_crc64: u64,
+    /// What their roles need because of events.
+    of_events: Policy,
+    inputs: Inputs,
+}
 
-fn zip(program: &Program) -> Result<Vec<u8>, Trouble> {
+impl<'a> Binary<'a> {
+    pub(super) fn new(
+        program: &'a Program,
+        image: Option<&'a Container>,
+        parts: &[Part<'_>],
+        earlier: &'a Deployment,
+        options: &'a Options,
+    ) -> Result<Self, Trouble> {
+        let (writer, zip) = (terraform::writer(program.provider)?, zip_of(program)?);
+
+        // Open runs and queued events may name the uploads of earlier sections.
+        let mut of_events = writer.events.permissions(parts);
+        for (_, functions) in earlier.functions_on(program.provider).filter(|_| !options.is_alone) {
+            of_events.allow_all_of(&functions.of_events);
+        }
+
+        Ok(Binary {
+            program,
+            image,
+            earlier,
+            options,
+            writer,
+            child: writer.child.filter(|_| earlier.form == Form::Child),
+            zip_sha256: sha256(&zip),
+            zip_crc64: crc64(&zip),
+            zip,
+            of_events,
+            inputs: options.inputs.get(&program.provider).cloned().unwrap_or_default(),
+        })
+    }
+
+    /// Adds the files of one workflow, and gives the deployment its stores and its entry points. Returns its functions.
+    pub(super) fn add_modules(
+        &self,
+        part: Part<'_>,
+        deployment: &mut Deployment,
+        rendered: &mut Rendered,
+    ) -> Result<Vec<Functions>, Trouble> {
+        let Part { described, settings } = part;
+        let (provider, short) = (self.program.provider, described.short_deployment());
+
+        let mut stores = Vec::new();
+        for (cloud, region) in described.clouds() {
+            terraform::check_environment(described, settings, cloud)?;
+            settings.check_gpu(described, cloud)?;
+            settings.check_file_systems(described, cloud)?;
+
+            let arguments = terraform::object((self.writer.store_arguments)(described, settings, cloud));
+            let store = Store { region: region.to_owned(), arguments };
+            stores.push(deployment.add_store(
+                provider,
+                described.deployment(),
+                cloud,
+                store,
+                self.options.replacing,
+            )?);
+        }
+
+        // The stores are listed in the order of their regions.
+        let mut all_stores: Vec<_> = described.clouds().map(|(_, region)| region).zip(&stores).collect();
+        all_stores.sort();
+        let all_stores: Vec<_> = all_stores.iter().map(|(_, store)| store.to_string()).collect();
+
+        let mut functions = Vec::new();
+        for ((cloud, region), store) in described.clouds().zip(stores) {
+            let place = Place {
+                cloud,
+                region,
+                // A single region needs no folder of its own.
+                zip: if all_stores.len() == 1 { ZIP_FILE } else { "../bootstrap.zip" },
+                zip_sha256: &self.zip_sha256,
+                zip_crc64: self.zip_crc64,
+                image_tag: self.image.map_or("", |image| &image.tag),
+                runtime: platform_with(provider, self.options.runtime)?.runtime,
+                architecture: self.program.facts.as_ref().map_or("x86_64", |facts| facts.architecture),
+            };
+            functions.push(self.add_region(part, &place, store, &all_stores, deployment, rendered)?);
+        }
+
+        // A function on another region may hand out the URL for signals too.
+        let signals = functions.iter().find_map(|own| own.signals.clone());
+        functions.iter_mut().for_each(|own| own.signals.clone_from(&signals));
+
+        rendered.files.add(format!("{provider}/{short}/{ZIP_FILE}"), self.zip.clone());
+        // With this copy, commands still reach its runs after the home table has changed.
+        rendered.files.add(format!("{provider}/{short}/{FILE}"), settings.text.clone());
+        self.image.inspect(|image| image.add_to(&mut rendered.files, provider.id(), &part));
+
+        rendered.notes.extend(notes::of_account(described, settings));
+        rendered
+            .notes
+            .extend(notes::public_url_elsewhere(described).filter(|_| deployment.form != Form::Managed));
+        Ok(functions)
+    }
+
+    /// Records in the provider's root what all workflows need there.
+    pub(super) fn update_root(
+        &self,
+        parts: &[Part<'_>],
+        deployment: &mut Deployment,
+        notes: &mut Vec<String>,
+    ) {
+        let provider = self.program.provider;
+        notes.extend(self.image.into_iter().flat_map(|image| image.notes(provider.id(), parts)));
+        notes.extend(key_policies::update(deployment, self.writer, parts, self.options));
+
+        let is_used = |other: Provider| {
+            parts.iter().any(|Part { settings, .. }| {
+                settings.providers().any(|(_, used)| used == other)
+                    || settings.stores().iter().any(|store| store.provider == other)
+            })
+        };
+        let root = deployment.roots.entry(provider).or_default();
+        root.others =
+            Provider::ALL.iter().copied().filter(|&other| other != provider && is_used(other)).collect();
+        root.inputs = self.inputs.clone();
+    }
+
+    fn add_region(
+        &self,
+        part: Part<'_>,
+        place: &Place<'_>,
+        store: Module,
+        all_stores: &[String],
+        deployment: &mut Deployment,
+        rendered: &mut Rendered,
+    ) -> Result<Functions, Trouble> {
+        let (provider, short) = (self.program.provider, part.described.short_deployment());
+        let folder =
+            if all_stores.len() == 1 { short.to_owned() } else { format!("{short}/{}", place.region) };
+        if let Some((name, document)) = self.writer.beside {
+            rendered
+                .files
+                .add(format!("{provider}/{folder}/{name}"), document(part.described, part.settings, place));
+        }
+
+        let described = &part.described.clone().without_own_url();
+        let attachments = self.attachments(part, place.region)?;
+        let mut module = (self.writer.functions)(described, part.settings, place);
+        for (kind, own) in &attachments {
+            module["resource"][kind]["own"] = own.clone();
+        }
+
+        let all_stores = Vec::from_iter(all_stores.iter().map(String::as_str));
+        let mut arguments = (self.writer.function_arguments)(&store.to_string(), &all_stores);
+        if described.lasting_callbacks.is_some() {
+            terraform::tell_public_url(&mut module);
+            arguments[entrance::PUBLIC_URL] = entrance::public_url(&described.definition.name, "\"\"");
+        }
+        self.adapt(&mut module, &mut arguments);
+        rendered.files.add(format!("{provider}/{folder}/{MODULE_FILE}"), terraform::text(&module));
+
+        let mut functions = Functions {
+            provider,
+            region: place.region.to_owned(),
+            store,
+            call: self.writer.root.call_functions(&format!("./{folder}"), place.region, arguments),
+            inputs: self.inputs.clone(),
+            zip: hex::encode(self.zip_sha256),
+            signals: None,
+            of_events: self.of_events.clone(),
+            queues: usize::from(provider == Provider::AWS && described.delays_events_on(place.cloud)),
+            logs: Logs::new(&module["resource"][Logs::KIND], &module["variable"]),
+            has_gpu_image: provider.row().gpu_needs_image
+                && described.functions_on(place.cloud).any(|function| function.gpu_gb > 0 && !function.image),
+            has_own_url: false,
+            attachments,
+        };
+
+        for kind in Entrance::ALL.into_iter().filter(|kind| kind.on(described, place.cloud).is_some()) {
+            let name = Module::EntryPoint(kind, format!("{}-{}", described.workflow(), place.region));
+            let part = Part { described, settings: part.settings };
+            let entry_point =
+                self.add_entry_point(&name, part, place, &module["variable"], &functions, rendered)?;
+
+            functions.signals = functions.signals.or((kind == Entrance::Signals).then(|| name.clone()));
+            deployment.roots.entry(provider).or_default().entry_points.insert(name, entry_point);
+        }
+        Ok(functions)
+    }
+
+    /// Adds the module of an entry point, which takes the `variables` and the arguments of the version's `functions`.
+    fn add_entry_point(
+        &self,
+        name: &Module,
+        Part { described, settings }: Part<'_>,
+        place: &Place<'_>,
+        variables: &Value,
+        functions: &Functions,
+        rendered: &mut Rendered,
+    ) -> Result<EntryPoint, Trouble> {
+        let (provider, kind) = (self.program.provider, name.entrance().expect("it is an entry point"));
+        let function = kind.on(described, place.cloud).expect("the workflow has it here");
+        settings.check_entrance(kind, described)?;
+
+        // The function for signals may outlast the folder of this version.
+        let mut zip = format!("../{}/{ZIP_FILE}", described.short_deployment());
+        if kind == Entrance::Signals {
+            zip = ZIP_FILE.to_owned();
+            rendered.files.add(format!("{provider}/{name}/{ZIP_FILE}"), self.zip.clone());
+        }
+
+        let resources =
+            kind.resources(self.writer)(described, settings, &Place { zip: &zip, ..*place }, function);
+        let mut module = kind.with_variables(self.writer, resources, variables);
+        self.adapt(&mut module, &mut Arguments::new().into());
+        rendered.files.add(format!("{provider}/{name}/{MODULE_FILE}"), terraform::text(&module));
+
+        let has_events = kind == Entrance::Events;
+        let sources = settings.events.iter().map(|(name, section)| (name.clone(), section.source.clone()));
+        Ok(EntryPoint {
+            workflow: described.definition.name.clone(),
+            region: place.region.to_owned(),
+            version: described.deployment().to_owned(),
+            call: kind.call(self.writer, name, &functions.call),
+            inputs: self.inputs.clone(),
+            queue: has_events.then(|| Queue {
+                provider,
+                region: place.region.to_owned(),
+                name: function.name.clone(),
+            }),
+            sources: sources.filter(|_| has_events).collect(),
+        })
+    }
+
+    /// Gives the role of a module its policy for events, and adapts the module to a caller that is no root.
+    fn adapt(&self, module: &mut Value, arguments: &mut Value) {
+        if !self.of_events.is_empty() {
+            (self.writer.events.attach)(
+                module,
+                &key_policies::document(&self.of_events, self.writer).to_string(),
+            );
+        }
+        self.child.inspect(|child| (child.functions)(module, arguments));
+    }
+
+    /// What the module of this version must keep from its earlier build.
+    fn attachments(&self, Part { described, .. }: Part<'_>, region: &str) -> Result<Arguments, Trouble> {
+        let version = self.earlier.versions.get(described.deployment()).filter(|version| version.is_live());
+        let Some(earlier) = version.and_then(|version| version.functions_in(self.program.provider, region))
+        else {
+            return Ok(Arguments::new());
+        };
+
+        if earlier.has_own_url {
+            return Err(Trouble::new(format!(
+                "the version {} has a URL for signals of its own, which its runs may have handed out, and which this build would remove",
+                described.short_deployment()
+            ))
+            .hint("set another `version` in `#[workflow]`; the deployed version then stays with its URL until it is pruned"));
+        }
+        Ok(earlier.attachments.clone())
+    }
+}
+
+fn zip_of(program: &Program) -> Result<Vec<u8>, Trouble> {
     let is_dev = program.path.parent().is_some_and(|folder| folder.ends_with("debug"));
-    let zip = package::zip(&program.content, if is_dev { package::FAST } else { package::SMALLEST })
+    let zip = zip::zip(&program.content, if is_dev { zip::FAST } else { zip::SMALLEST })
         .map_err(|error| Trouble::of(format!("zip {}", program.path.display()), &error))?;
+
     let platform = platform(program.provider)?;
     if zip.len() as u64 > platform.zip_bytes {
         return Err(Trouble::new(format!(
@@ -50,243 +315,4 @@ fn zip(program: &Program) -> Result<Vec<u8>, Trouble> {
         .hint("set `strip = true`, `lto = true` and `opt-level = \"z\"` in [profile.release]"));
     }
     Ok(zip)
-}
-
-/// Adds all files for the provider of a program. Returns notes for the user.
-pub(super) fn add(
-    files: &mut Files,
-    out: &Path,
-    (program, image): (&Program, Option<&Container>),
-    parts: &[Part<'_>],
-    options: &Options,
-) -> Result<Vec<String>, Trouble> {
-    let (top, writer, zip) = (program.provider.id(), terraform::writer(program.provider)?, zip(program)?);
-    let before = module_in(&out.join(top));
-    let left = Left::of(&before, writer.root.name, !options.prune_stores);
-    let child = writer.child.filter(|_| is_child(out, options));
-    let mut notes = image.map(|image| image.notes(top, parts)).unwrap_or_default();
-
-    let kept = modules_of_deployments(&out.join(top), options)?;
-    let of_events = key_policies::of_events(writer, parts, &kept).map(|policy| policy.to_string());
-    let image_tag = image.map_or("", |image| &image.tag);
-    let shared = Shared { program, zip: &zip, image_tag, events_policy: of_events.as_deref() };
-
-    let mut built = Vec::new();
-    for part in parts {
-        let deployment = part.described.short_deployment();
-        notes.extend(notes::of_account(part.described, part.settings));
-        notes.extend(notes::public_url_elsewhere(part.described).filter(|_| options.managed.is_none()));
-        notes.extend(notes::replaced(&out.join(format!("{top}/{deployment}/{ZIP_FILE}")), deployment, &zip)?);
-
-        files.remove_rest_of(containers::folder(top, deployment));
-        if let Some(image) = image {
-            image.add_to(files, top, part);
-        }
-
-        let earlier = Earlier::read(&out.join(top), part.described.deployment())?.beside(&built);
-        built.push(add_deployment((files, out), shared, *part, (&earlier, &left), options)?);
-    }
-
-    notes.extend(key_policies::add(files, (out, top), writer, child, parts, options));
-    files.add(format!("{top}/store/{MODULE_FILE}"), terraform::text(&(writer.store)()));
-
-    let versions = Versions::sort_out(files, out, top, built, options)?;
-    notes.extend(versions.notes(&out.join(top), parts, options)?);
-
-    let root = Root { provider: program.provider, writer, folder: &out.join(top), before, options };
-    let document = root.document(files, parts, &versions, left, &mut notes);
-    files.add(format!("{top}/{MODULE_FILE}"), terraform::text(&document));
-    Ok(notes)
-}
-
-/// Whether the build writes child modules. A folder that has one keeps them, because their caller could not use a root.
-pub(crate) fn is_child(out: &Path, options: &Options) -> bool {
-    let has_child = |&provider: &Provider| {
-        terraform::writer(provider)
-            .is_ok_and(|writer| child::is_child(&module_in(&out.join(provider.id())), writer.root))
-    };
-    options.module || Provider::ALL.iter().any(has_child)
-}
-
-/// The document that an earlier build left in a folder, or `null`.
-pub(crate) fn module_in(folder: &Path) -> Value {
-    serde_json::from_str(&fs::read_to_string(folder.join(MODULE_FILE)).unwrap_or_default())
-        .unwrap_or_default()
-}
-
-/// The modules with the functions of the deployments that earlier builds left in a provider's folder, and that stay.
-fn modules_of_deployments(folder: &Path, options: &Options) -> Result<Vec<Value>, Trouble> {
-    let mut modules = Vec::new();
-
-    for entry in Earlier::read(folder, "")?.others.iter().filter(|entry| !options.prunes(entry)) {
-        let own = folder.join(entry.short());
-        modules.push(module_in(&own));
-        modules.extend(entry.regions.keys().map(|region| module_in(&own.join(region))));
-    }
-    Ok(modules)
-}
-
-/// What the deployments of all workflows of a program have in common.
-#[derive(Clone, Copy)]
-struct Shared<'a> {
-    program: &'a Program,
-    zip: &'a [u8],
-    image_tag: &'a str,
-    /// What their roles need because of events.
-    events_policy: Option<&'a str>,
-}
-
-/// Adds the folder of one deployment. Returns its entry in the root.
-fn add_deployment(
-    (files, out): (&mut Files, &Path),
-    Shared { program, zip, image_tag, events_policy }: Shared<'_>,
-    Part { described, settings }: Part<'_>,
-    (earlier, left): (&Earlier, &Left),
-    options: &Options,
-) -> Result<Entry, Trouble> {
-    let (zip_sha256, zip_crc64) = (sha256(zip), crc64(zip));
-    let top = program.provider.id();
-    let deployment = described.short_deployment();
-    let writer = terraform::writer(program.provider)?;
-    let root = writer.root;
-    if let Some(other) = earlier.others.iter().find(|other| other.short() == deployment) {
-        return Err(Trouble::new(format!("two deployments have {} in their names", other.short()))
-            .hint("set another `version` in `#[workflow]`: the digits change with it"));
-    }
-
-    // URLs that a version has handed out work until the version is removed. Serverless Devs deploys no entrances.
-    let with_own_url = described;
-    let without_own_url = described.clone().without_own_url();
-    let described =
-        if earlier.own.as_ref().is_some_and(Entry::has_own_url) { described } else { &without_own_url };
-
-    let stores = stores(writer, (earlier, left), described, settings, options)?;
-    let mut entry = Entry {
-        deployment: Some(described.deployment().to_owned()),
-        definition: described.hash(),
-        home: settings.home(described),
-        homes: settings.named_home(described).into_iter().collect(),
-        scheduled: described.scheduled().into_iter().collect(),
-        regions: Default::default(),
-        signals: None,
-    };
-    for (cloud, region) in described.clouds() {
-        terraform::check_environment(described, settings, cloud)?;
-        settings.check_gpu(described, cloud)?;
-        settings.check_file_systems(described, cloud)?;
-        // A single region needs no folder of its own.
-        let is_alone = stores.len() == 1;
-        let folder = if is_alone { deployment.to_owned() } else { format!("{deployment}/{region}") };
-        let place = Place {
-            cloud,
-            region,
-            zip: if is_alone { ZIP_FILE } else { "../bootstrap.zip" },
-            zip_sha256: &zip_sha256,
-            zip_crc64,
-            image_tag,
-            runtime: platform_with(program.provider, options.runtime)?.runtime,
-            architecture: program.facts.as_ref().map_or("x86_64", |facts| facts.architecture),
-        };
-        let store = &stores[region];
-        let modules: Vec<_> = stores.values().map(|store| store.module.as_str()).collect();
-        let mut module = (writer.functions)(described, settings, &place);
-        terraform::keep_attachments(&mut module, &module_in(&out.join(top).join(&folder)));
-        if let Some(policy) = events_policy {
-            (writer.events.attach)(&mut module, policy);
-        }
-        let mut functions = (writer.function_arguments)(&store.module, &modules);
-        if described.lasting_callbacks.is_some() {
-            terraform::tell_public_url(&mut module);
-            functions[entrance::PUBLIC_URL] = entrance::public_url(&described.definition.name, "\"\"");
-        }
-        let child = writer.child.filter(|_| is_child(out, options));
-        if let Some(child) = child {
-            (child.functions)(&mut module, &mut functions);
-        }
-        files.add(format!("{top}/{folder}/{MODULE_FILE}"), terraform::text(&module));
-
-        for entrance in Entrance::ALL {
-            let Some(function) = entrance.on(described, cloud) else { continue };
-            settings.check_entrance(entrance, described)?;
-            let name = entrance.name(described, region);
-
-            // The function for signals may outlast the folder of this deployment.
-            let mut zip_path = format!("../{deployment}/{ZIP_FILE}");
-            if entrance == Entrance::Signals {
-                zip_path = ZIP_FILE.to_owned();
-                files.add(format!("{top}/{name}/{ZIP_FILE}"), zip);
-                entry.signals =
-                    Some(Signals { workflow: described.definition.name.clone(), module: name.clone() });
-            }
-
-            let resources =
-                entrance.resources(writer)(described, settings, &Place { zip: &zip_path, ..place }, function);
-            let mut own = entrance.with_variables(writer, resources, &module);
-            if let Some(policy) = events_policy {
-                (writer.events.attach)(&mut own, policy);
-            }
-            if let Some(child) = child {
-                (child.functions)(&mut own, &mut functions);
-            }
-            files.add(format!("{top}/{name}/{MODULE_FILE}"), terraform::text(&own));
-        }
-
-        if let Some((name, document)) = writer.beside {
-            files.add(format!("{top}/{folder}/{name}"), document(with_own_url, settings, &place));
-        }
-        entry.regions.insert(
-            region.to_owned(),
-            Region {
-                cloud: cloud.to_owned(),
-                store: store.call.clone(),
-                store_module: Some(store.module.clone()),
-                functions: root.call_functions(&format!("./{folder}"), region, functions),
-                has_callbacks: described.callbacks_on(cloud).is_some(),
-            },
-        );
-    }
-    files.add(format!("{top}/{deployment}/{ZIP_FILE}"), zip);
-    // With this copy, commands still reach its runs after the home table has changed.
-    files.add(format!("{top}/{deployment}/{FILE}"), settings.text.clone());
-    files.add(
-        format!("{top}/{deployment}/{ENTRY_FILE}"),
-        terraform::text(&serde_json::to_value(&entry).expect("strings and maps serialise")),
-    );
-    Ok(entry)
-}
-
-/// A store of a deployment: the name of its module, and the call of that module.
-struct Store {
-    module: String,
-    call: Map<String, Value>,
-}
-
-/// The stores of a deployment by region.
-fn stores<'a>(
-    writer: &Writer,
-    (earlier, left): (&Earlier, &Left),
-    described: &'a Described,
-    settings: &Settings,
-    options: &Options,
-) -> Result<BTreeMap<&'a str, Store>, Trouble> {
-    let mut stores = BTreeMap::new();
-    for (cloud, region) in described.clouds() {
-        let call = writer.root.call_store(region, (writer.store_arguments)(described, settings, cloud));
-        let short = described.short_deployment();
-        let module = match earlier.store_module(
-            short,
-            (cloud, region),
-            &call,
-            options.prunes_all() && options.force,
-        )? {
-            own if earlier.own_module(region).as_ref() == Some(&own) => own,
-            module => left.store_module(module, &call, || format!("store-{region}-{short}")),
-        };
-        // Runs in flight rely on the retention that the earlier program promised, so the longer one counts.
-        let mut longest =
-            earlier.own_store(region).filter(|_| !options.prune_stores).cloned().unwrap_or_default();
-        add_to_store(&mut longest, &call);
-        stores.insert(region, Store { module, call: longest });
-    }
-    Ok(stores)
 }

@@ -1,7 +1,7 @@
 //! The files for a deployment on a server of your own: the program, the files that start it with systemd,
 //! Compose or Kubernetes, and the SQL for its tables and roles. Terraform is not involved.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{collections::BTreeSet, path::Path};
 
 use jointlambda_providers::deployed::KEYS;
 use jointlambda_settings::{
@@ -11,17 +11,16 @@ use jointlambda_settings::{
 use serde_json::{Map, Value, json};
 
 use crate::{
-    build::shown,
-    deployments::{ENTRY_FILE, Earlier},
-    described::{short, with_hyphens},
-    image::{Context, DOCKERFILE, PYTHON},
-    notes,
-    output::Files,
-    package::sha256,
-    platform::Provider,
-    program::{Part, Program},
-    settings::{FILE, variable},
-    terraform::{self, root::Entry, yaml},
+    deployment::Version,
+    digits::sha256,
+    package::{
+        described::{short, with_hyphens},
+        platform::Provider,
+        program::{Part, Program},
+        settings::{FILE, variable},
+    },
+    render::{Rendered, image::Context, terraform::yaml},
+    terminal::shown,
     trouble::Trouble,
 };
 
@@ -54,40 +53,19 @@ struct Workers<'a> {
     memory_mb: u32,
 }
 
-/// Adds all files of a deployment. Returns notes for the user.
-pub(crate) fn add(
-    files: &mut Files,
-    (root, out): (&Path, &Path),
+/// Adds all files of the workers, whose package is in `root`. Returns their version.
+pub(super) fn add(
+    Rendered { files, notes, .. }: &mut Rendered,
+    root: &Path,
     program: &Program,
     parts: &[Part<'_>],
-    prune: bool,
-) -> Result<Vec<String>, Trouble> {
+) -> Result<Version, Trouble> {
     let top = program.provider.id();
     let (id, Part { described, settings }) = (id_of(parts), parts[0]);
     let deployment = short(&id);
     let folder = format!("{top}/{deployment}");
-    let earlier = Earlier::read(&out.join(top), &id)?;
-    let mut notes = Vec::new();
-    notes.extend(notes::replaced(&out.join(&folder).join(&program.bin), deployment, &program.content)?);
-    if prune {
-        for entry in &earlier.others {
-            remove(files, out, &format!("{top}/{}", entry.short()), &program.bin);
-        }
-    } else {
-        notes.extend(notes::kept(&earlier.others));
-        notes.extend(notes::schedules_left(&earlier.others, parts));
-    }
-    let entry = Entry {
-        deployment: Some(id.clone()),
-        definition: described.hash(),
-        home: settings.home(described),
-        homes: parts.iter().filter_map(|part| part.settings.named_home(part.described)).collect(),
-        scheduled: parts.iter().filter_map(|part| part.described.scheduled()).collect(),
-        regions: Default::default(),
-        signals: None,
-    };
+
     let (name, workers) = (name_of(described.owner(), deployment), workers(parts));
-    files.remove_rest_of(format!("{folder}/{PYTHON}"));
     let context = Context::new(root, program, parts, Some(&settings.text))?;
     context.add_to(files, &folder);
     notes.extend(context.note(parts));
@@ -99,8 +77,7 @@ pub(crate) fn add(
     }
     files.add(format!("{folder}/{COMPOSE_FILE}"), compose(&name, &image, &workers));
     files.add(format!("{folder}/{KUBERNETES_FILE}"), kubernetes(&name, &image, &workers));
-    let entry = serde_json::to_value(&entry).expect("strings and maps serialise");
-    files.add(format!("{folder}/{ENTRY_FILE}"), terraform::text(&entry));
+
     let address = first_address(parts);
     let address = database::from_variable(address, &variable).unwrap_or_else(|| address.to_owned());
     // One file serves all shards.
@@ -108,7 +85,14 @@ pub(crate) fn add(
         database::urls(&address).into_iter().map(|url| Url::of(url)?.schema()).collect();
     let sql = |schema| database::in_schema(program.schema.as_deref().unwrap_or_default(), schema);
     files.add(format!("{top}/{SCHEMA_FILE}"), schemas.into_iter().map(sql).collect::<String>());
-    Ok(notes)
+
+    Ok(Version {
+        id,
+        home: settings.home(described),
+        homes: parts.iter().filter_map(|part| part.settings.named_home(part.described)).collect(),
+        scheduled: parts.iter().filter_map(|part| part.described.scheduled()).collect(),
+        ..Version::default()
+    })
 }
 
 /// The commands that start a deployment on this machine.
@@ -170,19 +154,6 @@ fn for_psql(address: &str) -> String {
 fn without_own_parameters(name: &str, content: &str) -> String {
     let has_own = database::OWN_PARAMETERS.iter().any(|key| content.contains(&format!("{key}=")));
     if has_own { format!("\"${{{name}%%\\?*}}\"") } else { format!("\"${name}\"") }
-}
-
-/// Marks the files of an earlier deployment for removal. Files that somebody else has put there stay.
-fn remove(files: &mut Files, out: &Path, folder: &str, bin: &str) {
-    let (unit, service) = UNIT_FILE.split_at(UNIT_FILE.len() - SERVICE.len());
-    let is_ours = |name: &String| {
-        [bin, FILE, DOCKERFILE, COMPOSE_FILE, KUBERNETES_FILE, ENTRY_FILE].contains(&name.as_str())
-            || (name.starts_with(unit) && name.ends_with(service))
-    };
-    let all = fs::read_dir(out.join(folder)).into_iter().flatten().flatten();
-    let names = all.map(|entry| entry.file_name().to_string_lossy().into_owned());
-    names.filter(is_ours).for_each(|name| files.remove(format!("{folder}/{name}")));
-    files.remove_rest_of(format!("{folder}/{PYTHON}"));
 }
 
 /// The name of a deployment, with only lower-case letters, digits and `-`.

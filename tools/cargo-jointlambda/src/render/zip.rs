@@ -3,7 +3,6 @@
 
 use std::io::{Cursor, Write as _};
 
-use sha2::{Digest as _, Sha256};
 use zip::{CompressionMethod, DateTime, ZipWriter, result::ZipError, write::SimpleFileOptions};
 
 /// The name of the program that both platforms start.
@@ -26,11 +25,6 @@ pub(crate) fn zip(program: &[u8], level: i64) -> Result<Vec<u8>, ZipError> {
     zip.start_file(ENTRY, options)?;
     zip.write_all(program)?;
     Ok(zip.finish()?.into_inner())
-}
-
-/// The SHA-256 of `bytes`.
-pub(crate) fn sha256(bytes: &[u8]) -> [u8; 32] {
-    Sha256::digest(bytes).into()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aliyun_wire::tablestore::message::PrimaryKeyType;
+use jointlambda_providers::deployed::EXPIRING_PREFIXES;
 use serde_json::{Map, Value, json};
 
 use super::{ACCOUNT, Account, function_arn, role_arn};
@@ -33,7 +34,7 @@ const KINDS: [&str; 18] = [
     "alicloud_fcv3_async_invoke_config",
     "alicloud_fcv3_trigger",
 ];
-/// The bucket's rule for expiry must spare the keys with this prefix, and each zip must have such a key.
+/// The bucket's rules for expiry must spare the keys with this prefix, and each zip must have such a key.
 const ZIP_PREFIX: &str = "jointlambda/";
 /// The longest policy of a role, in bytes.
 const LONGEST_POLICY: usize = 6_144;
@@ -247,22 +248,10 @@ impl Made<'_> {
                 let name = fields.text("bucket")?;
                 fields.take("force_destroy")?;
                 fields.take("tags")?;
-                let mut rule = fields.block("lifecycle_rule")?;
-                rule.text("id")?;
-                rule.is("enabled", true)?;
-                rule.is("prefix", "")?;
-                // The rule of 419de30 has no exception, and `deploy` adopts such deployments.
-                if rule.has("filter") {
-                    let mut filter = rule.block("filter")?;
-                    let mut exception = filter.block("not")?;
-                    exception.is("prefix", ZIP_PREFIX)?;
-                    exception.end()?;
-                    filter.end()?;
-                }
-                let mut expiration = rule.block("expiration")?;
-                expiration.number("days")?;
-                expiration.end()?;
-                rule.end()?;
+                let Value::Array(rules) = fields.take("lifecycle_rule")? else {
+                    return Err(format!("the rules of the bucket `{name}` are no list"));
+                };
+                rules.into_iter().try_for_each(check_lifecycle_rule)?;
                 let mut encryption = fields.block("server_side_encryption_rule")?;
                 encryption.is("sse_algorithm", "AES256")?;
                 encryption.is("kms_master_key_id", Value::Null)?;
@@ -451,4 +440,29 @@ pub fn timer_of(function: &str, timer: &Value) -> Result<String, String> {
         return Ok(function.to_owned());
     }
     Err(format!("a timer that is not known: {timer}"))
+}
+
+/// Checks a rule of a bucket. The emulator expires no objects.
+fn check_lifecycle_rule(rule: Value) -> Result<(), String> {
+    let mut rule = Fields::of("a lifecycle rule", rule)?;
+    rule.text("id")?;
+    rule.is("enabled", true)?;
+
+    // Releases up to 264f210 have one rule for all objects, with or without an exception, and `deploy` adopts such deployments.
+    let prefix = rule.text("prefix")?;
+    if !prefix.is_empty() && !EXPIRING_PREFIXES.contains(&&*prefix) {
+        return Err(format!("the objects under `{prefix}` must not expire"));
+    }
+    if rule.has("filter") {
+        let mut filter = rule.block("filter")?;
+        let mut exception = filter.block("not")?;
+        exception.is("prefix", ZIP_PREFIX)?;
+        exception.end()?;
+        filter.end()?;
+    }
+
+    let mut expiration = rule.block("expiration")?;
+    expiration.number("days")?;
+    expiration.end()?;
+    rule.end()
 }

@@ -5,8 +5,9 @@ mod accounts;
 use std::{fs, process::Command};
 
 use aliyun_emulator::fault::{Action, Answer, Rule, Service};
-use jointlambda_test_support::eventually_blocking;
+use jointlambda_test_support::eventually;
 use jointlambda_verify::scenarios::SCENARIOS;
+use rustix::process::Signal;
 use serde_json::Value;
 
 use self::accounts::{ALIYUN, Accounts, BOTH};
@@ -24,7 +25,7 @@ fn assert_scenarios_pass(report: &str, home: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn both_clouds_pass_and_nothing_is_left() {
     let accounts = Accounts::with_aws().await;
-    let ended = accounts.verify(BOTH, "yes\n", |_| {}).await;
+    let ended = accounts.verify(BOTH, "yes\n", None).await;
     assert_eq!(ended.code, Some(0), "{}", ended.said);
     for cloud in ["AWS", "Alibaba Cloud"] {
         for check in [
@@ -38,6 +39,7 @@ async fn both_clouds_pass_and_nothing_is_left() {
             "a function that takes",
             "a forged event",
             "the logs",
+            "a second release",
             "a run stays open",
             "the functions reach",
             "a plan",
@@ -67,9 +69,16 @@ async fn both_clouds_pass_and_nothing_is_left() {
         shown.contains("the function jl-verify-v") && shown.contains("costs an estimated $0."),
         "{shown}"
     );
-    assert!(!shown.contains("terraform apply"), "{shown}");
+    assert!(!shown.contains("Applying"), "{shown}");
+
+    // The operator's key is `test`.
+    assert!(
+        ended.keys_for_aws.len() == 1 && !ended.keys_for_aws.contains("test"),
+        "{:?}",
+        ended.keys_for_aws
+    );
     assert!(accounts.invocations_over_http2() > 20);
-    accounts.assert_empty().await;
+    accounts.assert_empty(&ended).await;
 
     // The planner reads the latencies.
     let latencies = accounts.out().join("latencies.json");
@@ -86,15 +95,10 @@ async fn both_clouds_pass_and_nothing_is_left() {
 async fn the_report_names_each_broken_assumption_and_no_secret() {
     let accounts = Accounts::new(|options| options.async_payload_bytes = 64 * 1024).await;
     let message = format!("{} of {} may not", accounts.aliyun.key().secret, accounts::ACCOUNT);
-    let refusal = Action::Error(Answer { status: 403, code: "AccessDenied".to_owned(), message });
-    accounts
-        .aliyun
-        .emulator
-        .fault(Rule { operation: Some("DeleteObject".to_owned()), ..Rule::new(Service::Oss, refusal) })
-        .unwrap();
-    accounts.drift("alicloud_log_store.functions");
+    accounts.refuse_deletions(message);
+    accounts.drift("alicloud_log_store", "functions");
 
-    let ended = accounts.verify(&[ALIYUN, &["--yes"]].concat(), "", |_| {}).await;
+    let ended = accounts.verify(&[ALIYUN, &["--yes"]].concat(), "", None).await;
     assert_eq!(ended.code, Some(1), "{}", ended.said);
     let failed: Vec<_> =
         ended.report.lines().filter_map(|line| line.strip_prefix("| FAILED | Alibaba Cloud | ")).collect();
@@ -102,7 +106,7 @@ async fn the_report_names_each_broken_assumption_and_no_secret() {
         failed.iter().partition(|line| line.starts_with("an event with an envelope of 92160 bytes"));
     let (plans, others): (Vec<&str>, Vec<&str>) = others.iter().partition(|line| line.starts_with("a plan"));
     assert!(
-        plans.len() == 1 && plans[0].contains("alicloud_log_store.functions will be updated"),
+        plans.len() == 1 && plans[0].contains("it would update alicloud_log_store.functions"),
         "{plans:?}"
     );
     let (denials, others): (Vec<&str>, Vec<&str>) =
@@ -114,38 +118,37 @@ async fn the_report_names_each_broken_assumption_and_no_secret() {
         "{others:?}"
     );
     assert_scenarios_pass(&ended.report, "Alibaba Cloud");
-    accounts.assert_empty().await;
+    accounts.assert_empty(&ended).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_was_created_is_removed_after_ctrl_c_and_after_a_kill() {
     let accounts = Accounts::new(|_| {}).await;
     let arguments = [ALIYUN, &["--yes"]].concat();
-    let send = |signal: &'static str| {
-        move |pid: u32| {
-            assert!(Command::new("kill").args([signal, &pid.to_string()]).status().unwrap().success());
-            // The signal arrives while Terraform is at work.
-            eventually_blocking("the signal to be delivered", || {
-                let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-                status.contains("ShdPnd:\t0000000000000000") || status.contains("(zombie)")
-            });
-        }
-    };
-    let ended = accounts.verify(&arguments, "", send("-INT")).await;
+
+    let ended = accounts.verify(&arguments, "", Some(Signal::INT)).await;
     assert_eq!(ended.code, Some(130), "{}", ended.said);
     assert!(
         ended.report.contains("| not checked |  | the remaining checks | interrupted |"),
         "{}",
         ended.report
     );
-    accounts.assert_empty().await;
+    accounts.assert_empty(&ended).await;
 
-    let ended = accounts.verify(&arguments, "", send("-KILL")).await;
-    assert_eq!(ended.code, None, "{}", ended.said);
-    assert!(!accounts.functions().await.is_empty());
-    let ended = accounts.verify(ALIYUN, "no\n", |_| panic!("nothing is applied without `yes`")).await;
-    assert!(ended.code == Some(2) && ended.said.contains("error: nothing was created"), "{}", ended.said);
-    assert_eq!(accounts.functions().await, Vec::<String>::new());
+    // The release outlives the process that has started it, and the next `verify` waits for it.
+    let killed = accounts.verify(&arguments, "", Some(Signal::KILL)).await;
+    assert_eq!(killed.code, None, "{}", killed.said);
+    eventually("the functions to be created", async || !accounts.functions().await.is_empty()).await;
+
+    let ended = accounts.verify(ALIYUN, "no\n", None).await;
+    assert!(
+        ended.code == Some(2) && ended.said.contains("error: nothing was created: type"),
+        "{}",
+        ended.said
+    );
+    assert!(!ended.said.contains("Creating the state bucket"), "{}", ended.said);
+    accounts.assert_empty(&killed).await;
+    accounts.assert_empty(&ended).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -157,7 +160,7 @@ async fn nothing_is_created_in_an_account_that_lacks_a_service() {
         message: "UserDisable".to_owned(),
     });
     accounts.aliyun.emulator.fault(Rule::new(Service::Oss, refusal)).unwrap();
-    let ended = accounts.verify(&[ALIYUN, &["--yes"]].concat(), "", |_| panic!("nothing is applied")).await;
+    let ended = accounts.verify(&[ALIYUN, &["--yes"]].concat(), "", None).await;
     assert_eq!(ended.code, Some(1), "{}", ended.said);
     assert!(
         ended.report.contains("| FAILED | Alibaba Cloud | OSS is activated | activate OSS"),
@@ -165,6 +168,8 @@ async fn nothing_is_created_in_an_account_that_lacks_a_service() {
         ended.report
     );
 
-    let ended = accounts.verify(&["--aliyun", "Tokyo"], "", |_| {}).await;
+    assert!(!ended.said.contains("this creates"), "{}", ended.said);
+
+    let ended = accounts.verify(&["--aliyun", "Tokyo"], "", None).await;
     assert!(ended.code == Some(2) && ended.said.contains("such as ap-northeast-1"), "{}", ended.said);
 }

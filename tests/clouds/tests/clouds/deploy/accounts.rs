@@ -4,17 +4,14 @@
 use std::{
     collections::BTreeMap,
     env, fs,
-    os::unix::fs::PermissionsExt as _,
-    panic::AssertUnwindSafe,
     path::{Path, PathBuf},
     process::Command,
     sync::{Arc, Mutex},
-    time::Duration,
 };
 
-use futures_util::FutureExt as _;
 use jointlambda_cloud_tests::{
-    AliyunAccount, AwsAccount, Variables, artefacts, exchange, executions::Executions, variables,
+    AliyunAccount, AwsAccount, Variables, artefacts::terraform_script::TerraformScript, exchange,
+    executions::Executions, variables,
 };
 use jointlambda_test_support::{
     emulator::Emulator,
@@ -23,21 +20,6 @@ use jointlambda_test_support::{
 use serde_json::{Map, Value, json};
 
 pub(super) const REGION: &str = "ap-northeast-1";
-
-/// Runs Terraform for AWS. For Alibaba Cloud it leaves a request, and waits until the test has served it, also after Ctrl-C.
-const TERRAFORM: &str = r#"#!/bin/sh
-here=$(dirname "$0")
-case "$1" in
--chdir=*/aliyun) ;;
-*) . "$here/aws.sh" && exec terraform "$@" ;;
-esac
-trap '' INT
-{ printf '%s\n' "$@"; env | grep ^TF_VAR_; } >"$here/$$.draft"
-mv "$here/$$.draft" "$here/$$.request"
-while [ -e "$here/$$.request" ]; do sleep 0.1; done
-cat "$here/$$".output
-[ ! -e "$here/$$.failed" ]
-"#;
 
 /// The variables of the test that its commands need. The credentials of a developer must not reach them.
 const KEPT: [&str; 6] = ["PATH", "HOME", "CARGO", "CARGO_HOME", "RUSTUP_HOME", "RUSTUP_TOOLCHAIN"];
@@ -50,7 +32,7 @@ pub(super) struct Accounts {
     pub(super) is_inactive: Arc<Mutex<bool>>,
     /// The credentials of an administrator, and the endpoints.
     environment: Variables,
-    stand_in: tokio::task::JoinHandle<()>,
+    script: TerraformScript,
     _ministack: Emulator,
 }
 
@@ -71,9 +53,10 @@ impl Accounts {
         environment.extend(variables([("AWS_EC2_METADATA_DISABLED", "true"), ("CHECKPOINT_DISABLE", "1")]));
 
         let folder = executions.folder().join("terraform");
-        write_terraform(&folder, &ministack);
-        let stand_in = tokio::spawn(serve_terraform(folder, ali.clone()));
-        Accounts { aws, ali, executions, is_inactive, environment, stand_in, _ministack: ministack }
+        fs::create_dir_all(&folder).unwrap();
+        let terraform = Terraform::new(&folder, Some(AWS_6)).on(&ministack);
+        let script = TerraformScript::start(&folder, terraform.variables(), ali.clone());
+        Accounts { aws, ali, executions, is_inactive, environment, script, _ministack: ministack }
     }
 
     /// A command with the credentials of both accounts.
@@ -85,7 +68,7 @@ impl Accounts {
     }
 
     pub(super) fn terraform(&self) -> PathBuf {
-        self.executions.folder().join("terraform/terraform")
+        self.script.path().to_owned()
     }
 
     /// What the functions of a provider need to reach the emulators. ministack gives its functions its own address.
@@ -124,12 +107,6 @@ impl Accounts {
     }
 }
 
-impl Drop for Accounts {
-    fn drop(&mut self) {
-        self.stand_in.abort();
-    }
-}
-
 /// Answers for STS, RAM, the management of TableStore, and Log Service.
 fn serve_account_apis(is_inactive: Arc<Mutex<bool>>) -> String {
     exchange::serve(move |asked| {
@@ -143,48 +120,4 @@ fn serve_account_apis(is_inactive: Arc<Mutex<bool>>) -> String {
         };
         Some(exchange::http(status, &[], body.to_string().as_bytes()))
     })
-}
-
-fn write_terraform(folder: &Path, ministack: &Emulator) {
-    fs::create_dir_all(folder).unwrap();
-    let mut variables = Vec::from_iter(Terraform::new(folder, Some(AWS_6)).on(ministack).variables());
-    // A test may put this folder on the `PATH`, and the script must not find itself there.
-    variables.push(("PATH".into(), env::var("PATH").unwrap()));
-    let exports = variables.iter().map(|(name, value)| format!("export {name}='{value}'\n"));
-
-    fs::write(folder.join("aws.sh"), exports.collect::<Vec<_>>().concat()).unwrap();
-    fs::write(folder.join("terraform"), TERRAFORM).unwrap();
-    fs::set_permissions(folder.join("terraform"), fs::Permissions::from_mode(0o755)).unwrap();
-}
-
-async fn serve_terraform(folder: PathBuf, account: Arc<AliyunAccount>) {
-    loop {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        let mut files = fs::read_dir(&folder).into_iter().flatten().flatten().map(|entry| entry.path());
-        let Some(request) = files.find(|path| path.extension().is_some_and(|end| end == "request")) else {
-            continue;
-        };
-
-        let text = fs::read_to_string(&request).unwrap();
-        let (variables, words): (Vec<_>, Vec<_>) = text.lines().partition(|line| line.starts_with("TF_VAR_"));
-        let variable = |line: &str| {
-            let (name, value) = line.trim_start_matches("TF_VAR_").split_once('=').unwrap();
-            (
-                name.to_owned(),
-                serde_json::from_str(value).ok().filter(Value::is_object).unwrap_or(value.into()),
-            )
-        };
-
-        let variables = Map::from_iter(variables.into_iter().map(variable));
-
-        // After a panic, the script must not wait for ever.
-        let run = AssertUnwindSafe(artefacts::terraform::run(&account, &words, variables));
-        let output =
-            run.catch_unwind().await.unwrap_or_else(|_| Err("the stand-in has panicked\n".to_owned()));
-        if output.is_err() {
-            fs::write(request.with_extension("failed"), "").unwrap();
-        }
-        fs::write(request.with_extension("output"), output.unwrap_or_else(|output| output)).unwrap();
-        fs::remove_file(request).unwrap();
-    }
 }

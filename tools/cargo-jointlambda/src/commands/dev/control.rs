@@ -11,13 +11,14 @@ use std::{
 use jointlambda_settings::dev::RUNNING_LOCK;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{
-    clouds::Clouds,
-    folder::{Folder, write_json},
-};
 use crate::{
-    args::DevAction,
-    deploy::{folder::failed_to, say},
+    commands::args::DevAction,
+    digits::random_secret,
+    release::emulators::{
+        clouds::Clouds,
+        folder::{Folder, write_json},
+    },
+    terminal::{failed_to, print, say},
     trouble::Trouble,
 };
 
@@ -55,7 +56,7 @@ impl Control {
         };
         let (port, listener) = listen().map_err(|error| Trouble::of("listen on loopback", &error))?;
 
-        let token = crate::random_secret()?;
+        let token = random_secret()?;
         write_json(&folder.path().join(CONTROL_FILE), &Address { port, token: token.clone() })?;
         Ok(Control { listener, token })
     }
@@ -96,7 +97,7 @@ pub(super) fn send(folder: &Path, action: &DevAction) -> Result<(), Trouble> {
         write_line(&stream, &(token, request))?;
         read_line(&stream)
     };
-    crate::print(&(ask().map_err(|error| Trouble::of("reach `cargo jointlambda dev`", &error))?? + "\n"))
+    print(&(ask().map_err(|error| Trouble::of("reach `cargo jointlambda dev`", &error))?? + "\n"))
 }
 
 /// As with `cp`, a destination that names a folder gets the name of the file.

@@ -10,7 +10,7 @@ use std::{
 
 use serde_json::{Map, Value};
 
-use crate::described::short;
+use crate::package::described::short;
 
 /// The most that is read of one file at once. A longer line is split.
 const MOST_BYTES: u64 = 1024 * 1024;

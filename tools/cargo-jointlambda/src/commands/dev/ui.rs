@@ -8,10 +8,7 @@ use std::{
 
 use jointlambda_providers::deployed::UI_TOKEN;
 
-use crate::{
-    deploy::{finish::DeployedCli, say},
-    trouble::Trouble,
-};
+use crate::{digits::random_secret, release::cli::DeployedCli, terminal::say, trouble::Trouble};
 
 pub(super) struct Ui {
     port: u16,
@@ -27,7 +24,7 @@ impl Ui {
             Trouble::of(format!("use port {port} for the web UI"), &error)
                 .hint("choose another `--port`; 0 takes any that is free")
         })?;
-        Ok(Ui { port: bound.port(), token: crate::random_secret()?[..32].to_owned(), process: None })
+        Ok(Ui { port: bound.port(), token: random_secret()?[..32].to_owned(), process: None })
     }
 
     pub(super) fn url(&self) -> String {

@@ -9,7 +9,7 @@ use std::{
 
 use walkdir::{DirEntry, WalkDir};
 
-use crate::{compile, project::Project};
+use crate::package::{compile, project::Project};
 
 pub(super) struct Watch {
     root: PathBuf,

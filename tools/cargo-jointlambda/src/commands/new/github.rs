@@ -2,7 +2,7 @@
 
 use jointlambda_text::command_line;
 
-use crate::{origin::Origin, platform::Provider};
+use crate::package::{origin::Origin, platform::Provider};
 
 pub(super) const PATH: &str = ".github/workflows/release.yml";
 

@@ -54,7 +54,7 @@ fn a_program_that_cannot_speak_to_a_cloud_is_refused() {
     let lines = described.check_backends("two-seas-aws").unwrap_err().lines();
     assert!(lines.contains("is built without the backend for aliyun, where the cloud `ALI` is"), "{lines}");
     let text = "[clouds.ALI]\nsame_as = \"AWS\"\n";
-    let settings = Settings::complete(Some(text), &described, &[], ("place", None)).unwrap();
+    let settings = Settings::complete(text, &described, None).unwrap();
     described.placed(&settings).check_backends("two-seas-aws").unwrap();
 }
 
@@ -100,7 +100,7 @@ fn objects_outlive_rows() {
 fn what_is_placed_on_a_cloud_that_is_another_is_placed_on_that() {
     let same = |text: &str, provider| {
         let described = sample::described(provider);
-        let settings = Settings::complete(Some(text), &described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete(text, &described, None).unwrap();
         described.placed(&settings)
     };
     let described = same("[clouds.ALI]\nsame_as = \"AWS\"\n", Provider::AWS);
@@ -132,8 +132,7 @@ fn what_waits_need_is_on_the_cloud_with_the_run_rows() {
     assert!(on(&described).is_empty());
     described.has_precise_waits = true;
     assert_eq!(on(&described), ["AWS"]);
-    let settings =
-        Settings::complete(Some("[clouds.AWS]\nsame_as = \"US\"\n"), &described, &[], ("place", None));
+    let settings = Settings::complete("[clouds.AWS]\nsame_as = \"US\"\n", &described, None);
     assert_eq!(on(&described.placed(&settings.unwrap())), ["US"]);
 }
 
@@ -153,7 +152,7 @@ fn a_function_whose_processes_go_on_needs_what_those_calls_do() {
     let needs = |text: &str| {
         let mut described = sample::described(Provider::AWS);
         described.functions[0].fused = Some(Fused { memory_mb: 1_024, timeout_s: 120 });
-        let settings = Settings::complete(Some(text), &described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete(text, &described, None).unwrap();
         let is_told = settings.own("AWS").any(|told| told == ("FUSION", "off"));
         let placed = described.placed(&settings);
         (placed.functions[0].memory_mb, placed.functions[0].timeout_s, is_told)
@@ -165,8 +164,7 @@ fn a_function_whose_processes_go_on_needs_what_those_calls_do() {
 #[test]
 fn functions_store_deltas_only_if_the_settings_say_so() {
     for (text, is_told) in [("", false), ("deltas = true\n", true)] {
-        let settings =
-            Settings::complete(Some(text), &sample::described(Provider::AWS), &[], ("place", None)).unwrap();
+        let settings = Settings::complete(text, &sample::described(Provider::AWS), None).unwrap();
         assert_eq!(settings.own("AWS").any(|told| told == ("DELTAS", "on")), is_told);
     }
 }
@@ -175,7 +173,7 @@ fn functions_store_deltas_only_if_the_settings_say_so() {
 fn functions_are_told_of_the_collector_and_of_logs() {
     let told = |text: &str| {
         let described = sample::described(Provider::AWS);
-        let settings = Settings::complete(Some(text), &described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete(text, &described, None).unwrap();
         let names = ["TRACES", "TRACED_ERRORS", "LOG_FORMAT"];
         let value =
             |name| settings.own("AWS").find(|(key, _)| *key == name).map(|(_, value)| value.to_owned());

@@ -5,7 +5,7 @@ use jointlambda_settings::{CloudSettings, EventSection, EventSource};
 use serde_json::{Map, Value};
 
 use super::{FILE, Settings};
-use crate::{described::Described, trouble::Trouble};
+use crate::{package::described::Described, trouble::Trouble};
 
 /// How many triggers a bucket of OSS can have. Source: the manual (github.com/aliyun-fc/fc-docs), page 01/09.
 const MOST_OSS_TRIGGERS: usize = 10;

@@ -7,8 +7,10 @@ use jointlambda_settings::FileSystem;
 
 use super::{FILE, Settings};
 use crate::{
-    described::{Described, Function},
-    program::Programs,
+    package::{
+        described::{Described, Function},
+        program::Programs,
+    },
     trouble::{Trouble, quoted},
 };
 

@@ -7,7 +7,10 @@ use jointlambda_providers::Provider;
 use jointlambda_settings::HomeTable;
 
 use super::{FILE, Settings, written};
-use crate::{described::Described, terraform::entrance::Entrance, trouble::Trouble};
+use crate::{
+    package::described::{Described, Entrance},
+    trouble::Trouble,
+};
 
 /// The key in the file that lists these tables.
 const MOVED_FROM: &str = "moved_from";
@@ -104,11 +107,11 @@ fn moved_from_section(old: &HomeTable, days: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::described::sample;
+    use crate::package::described::sample;
 
     fn complete(text: Option<&str>) -> Result<Settings, String> {
         let described = sample::described(Provider::AWS);
-        Settings::complete(text, &described, &[], ("place", None)).map_err(|trouble| trouble.lines())
+        Settings::complete(text.unwrap_or_default(), &described, None).map_err(|trouble| trouble.lines())
     }
 
     #[test]

@@ -12,27 +12,24 @@ use std::{
 };
 
 use jointlambda_providers::deployed::{KEYS, SWEEPER};
-use jointlambda_settings::deploy::BuildSection;
 use serde_json::{Map, Value, json};
 
 use super::{
-    folder::{self, STATE_FILE, failed_to, providers_in},
-    init,
-    record::{CloudKeys, Record, Secrets, Version, is_cloud_key},
-    roots::PROVIDER_LOCK_FILE,
-    say,
-    session::Session,
+    Accounts,
+    folder::{self, STATE_FILE, written_in},
+    own_files::PROVIDER_LOCK_FILE,
 };
 use crate::{
-    build::{
-        Options,
-        modules::{is_child, module_in},
-        shown,
+    deployment::{self, Applied, Arguments, CloudKeys, Deployment, Form, Manifest, OldSettings},
+    package::{
+        args::SettingsArgs,
+        names::Draft,
+        platform::{Provider, is_cloud_key},
+        project::Project,
+        settings_file::SettingsFile,
     },
-    deployments::Earlier,
-    names, notes, output,
-    platform::Provider,
-    settings::{self, FILE},
+    release::record::{Record, Secrets},
+    terminal::{failed_to, say, shown},
     trouble::Trouble,
 };
 
@@ -47,8 +44,11 @@ const ALWAYS_DRIFTING: [&str; 4] = [
 const MOST_DIFFERENCES: usize = 10;
 
 /// A deployment whose folder and variables explain all that is deployed.
-pub(super) struct Adoption {
+pub(crate) struct Adoption {
     folder: PathBuf,
+    deployment: Deployment,
+    /// The folder of the package that gets the user's own Terraform.
+    package_files: PathBuf,
     roots: BTreeMap<Provider, Root>,
     /// A copy of the user's own Terraform files, in a folder for each provider.
     own_files: tempfile::TempDir,
@@ -62,68 +62,67 @@ struct Root {
     secrets: Secrets,
 }
 
-/// The settings with which a folder was built.
-pub(super) fn settings_in(folder: &Path) -> Result<String, Trouble> {
-    if is_child(folder, &Options::default()) {
-        return Err(Trouble::new(format!(
-            "{} has child modules, whose state belongs to your own Terraform",
-            shown(folder)
-        ))
-        .hint("keep using `cargo jointlambda build` for this deployment"));
+/// The settings with which a folder was built, with what its functions were compiled for.
+pub(crate) fn settings_for(
+    folder: &Path,
+    project: &Project,
+    args: &SettingsArgs,
+) -> Result<SettingsFile, Trouble> {
+    let mut settings = SettingsFile::read_alone(project, args)?;
+
+    // The folder of an earlier release may have the only complete settings.
+    if let Some(old) = OldSettings::read(folder)
+        && let Err(difference) = old.check(&settings)
+    {
+        if !old.contains(&settings)? {
+            return Err(difference);
+        }
+        settings = SettingsFile::with_text(project, args, old.text)?;
     }
 
-    let text = settings::read(&folder.join(FILE))?.filter(|_| !providers_in(folder).is_empty());
-    text.ok_or_else(|| {
-        Trouble::new(format!("{} is no output folder of `cargo jointlambda build`", shown(folder)))
-            .hint("name the folder that has jointlambda.toml, and the Terraform in aws/ or aliyun/")
-    })
-}
-
-/// What the functions in a folder were compiled for.
-pub(super) fn platforms_in(folder: &Path) -> BuildSection {
-    let of_sweepers = |provider: Provider, pointer: &str| {
-        let root = folder.join(provider.id());
-        let document = module_in(&root);
-        let calls = document["module"].as_object().into_iter().flat_map(Map::values);
-        let mut modules =
-            calls.map(|call| module_in(&root.join(call["source"].as_str().unwrap_or_default())));
-        modules.find_map(|module| module.pointer(pointer).cloned())
-    };
-    let platforms = json!({
-        "architecture": of_sweepers(Provider::AWS, "/resource/aws_lambda_function/sweeper/architectures/0"),
-        "runtime": of_sweepers(Provider::ALIYUN, "/resource/alicloud_fcv3_function/sweeper/runtime"),
-    });
-    output::built_for(folder)
-        .map_or_else(|| serde_json::from_value(platforms).unwrap_or_default(), |last| last.platforms)
+    let mut draft = Draft::new(&settings.text)?;
+    draft.add_build(&deployment::platforms_in(folder));
+    SettingsFile::with_text(project, args, draft.text())
 }
 
 impl Adoption {
-    /// Reads the states and the variables of a folder, and gives the session the settings that `deploy` needs for them.
-    pub(super) fn prepare(session: &mut Session, folder: &Path) -> Result<Self, Trouble> {
+    /// Reads the states and the variables of a folder, and gives the accounts the settings that `deploy` needs for them.
+    pub(crate) fn prepare(
+        accounts: &mut Accounts,
+        folder: &Path,
+        args: &SettingsArgs,
+    ) -> Result<Self, Trouble> {
         let folder = std::path::absolute(folder).map_err(|error| failed_to("find", folder, &error))?;
-        check_package_settings(session, &folder)?;
+        let deployment = Manifest::read(&folder)?.deployment;
+        check_folder(&folder, &deployment)?;
+        deployment.check_owner(
+            &accounts.owner(),
+            &shown(&folder),
+            "adopt it in its own package, and with its own `--stage`",
+        )?;
 
         let own_files =
             tempfile::tempdir().map_err(|error| Trouble::of("create a temporary folder", &error))?;
         let mut roots = BTreeMap::new();
-        for provider in providers_in(&folder) {
+        for &provider in deployment.roots.keys() {
             say(&format!("Comparing {} with what is deployed", shown(&folder.join(provider.id()))));
-            roots.insert(provider, Root::read(session, &folder.join(provider.id()))?);
+            roots.insert(provider, Root::read(accounts, &folder.join(provider.id()))?);
             copy_own_files(&folder, provider, own_files.path())?;
         }
 
-        let adoption = Adoption { folder, roots, own_files };
-        let text = adoption.settings(session)?;
-        session.use_settings(text)?;
+        let package_files =
+            accounts.own_files.replace(Some(own_files.path().to_owned())).expect("a release has them");
+        let adoption = Adoption { folder, deployment, package_files, roots, own_files };
+        accounts.use_settings(SettingsFile::with_text(
+            &accounts.project,
+            args,
+            adoption.settings(accounts)?,
+        )?)?;
         Ok(adoption)
     }
 
-    pub(super) fn own_terraform(&self) -> PathBuf {
-        self.own_files.path().to_owned()
-    }
-
     /// Copies the folder and its states into the work folder. Returns the record that describes them.
-    pub(super) fn take_over(&self, session: &Session) -> Result<Record, Trouble> {
+    pub(crate) fn take_over(&self, accounts: &Accounts) -> Result<Record, Trouble> {
         let mut secrets = self.roots.values().map(|root| &root.signing_secret);
         let signing_secret = secrets.next().expect("the folder has a root");
         if secrets.any(|other| other != signing_secret) {
@@ -131,29 +130,28 @@ impl Adoption {
                 .hint("apply the same `keys` on both, and adopt then"));
         }
 
-        let mut record = Record::new(signing_secret.clone());
+        let mut record = Record::new(signing_secret.clone(), self.deployment.clone());
+        record.deployment.manage(&accounts.settings.content);
         if self.roots.len() > 1 {
-            record.cloud_keys = CloudKeys::Adopted;
+            record.deployment.keys = CloudKeys::Adopted;
         }
 
-        for name in output::written(&self.folder)?.iter().filter(|name| self.folder.join(name).exists()) {
-            folder::copy(&self.folder.join(name), &session.folder.path().join(name))?;
+        accounts.has_copies.set(true);
+        for name in written_in(&self.folder)?.iter().filter(|name| self.folder.join(name).exists()) {
+            folder::copy(&self.folder.join(name), &accounts.folder.path().join(name))?;
         }
         for (&provider, root) in &self.roots {
-            let file = session.folder.root(provider).join(STATE_FILE);
+            let file = accounts.folder.root(provider).join(STATE_FILE);
             fs::write(&file, &root.state).map_err(|error| failed_to("write", &file, &error))?;
             record.secrets.insert(provider, root.secrets.clone());
-
-            let entries = Earlier::read(&self.folder.join(provider.id()), "")?.others;
-            record.versions.extend(entries.iter().map(|entry| (entry.id().to_owned(), Version::default())));
         }
         Ok(record)
     }
 
     /// Writes the settings and the user's own Terraform into the package. Returns notes for the user.
-    pub(super) fn write_package(&self, session: &Session) -> Result<Vec<String>, Trouble> {
-        let path = &session.settings_path;
-        fs::write(path, &session.text).map_err(|error| failed_to("write", path, &error))?;
+    pub(crate) fn write_package(&self, accounts: &Accounts) -> Result<Vec<String>, Trouble> {
+        let path = &accounts.settings.path;
+        fs::write(path, &accounts.settings.text).map_err(|error| failed_to("write", path, &error))?;
 
         let mut written = vec![shown(path)];
         for file in walkdir::WalkDir::new(&self.own_files)
@@ -162,7 +160,7 @@ impl Adoption {
             .filter(|entry| entry.file_type().is_file())
         {
             let copy =
-                session.own_terraform().join(file.path().strip_prefix(&self.own_files).expect("it is below"));
+                self.package_files.join(file.path().strip_prefix(&self.own_files).expect("it is below"));
             folder::copy(file.path(), &copy)?;
             written.push(shown(&copy));
         }
@@ -176,53 +174,52 @@ impl Adoption {
         ])
     }
 
-    /// The settings of the folder, with the sections that say what was given by flags and variables.
-    fn settings(&self, session: &Session) -> Result<String, Trouble> {
-        let mut text = session.text.clone();
-        if !init::has_table(&text, "build") {
-            text += &names::build_section(&platforms_in(&self.folder));
-        }
-        if session.file.deploy.is_some() {
-            return Err(Trouble::new(format!("{} has a section `[deploy]`", shown(&self.folder.join(FILE))))
-                .hint("remove that section: the adoption writes it, with the variables that are deployed"));
-        }
-
-        // An adoption that was interrupted has named the state bucket already.
-        let earlier = settings::read(&session.settings_path)?.filter(|earlier| earlier.starts_with(&text));
-        let earlier = earlier.and_then(|earlier| jointlambda_settings::File::read(&earlier).ok()?.deploy);
-        let section = init::deploy_section(&session.described, &session.file, session.stage.as_deref())?;
-        text += &match earlier {
-            Some(earlier) => format!(
-                "{}bucket = \"{}\"\n",
-                section.rsplit_once("bucket = ").expect("it has one").0,
-                earlier.bucket
-            ),
-            None => section,
-        };
+    /// The settings, with the state bucket and with the variables that are deployed.
+    fn settings(&self, accounts: &Accounts) -> Result<String, Trouble> {
+        let mut draft = Draft::new(&accounts.settings.text)?;
+        draft.add_state_bucket(&accounts.described, accounts.settings.stage.as_deref())?;
 
         for (provider, root) in &self.roots {
             let secrets = Vec::from_iter(root.secrets.environment.keys().filter(|name| !is_cloud_key(name)));
-            let mut lines = root.public.clone();
-            lines.extend((!secrets.is_empty()).then(|| ("secrets".to_owned(), json!(secrets))));
+            let mut variables = root.public.clone();
+            variables.extend((!secrets.is_empty()).then(|| ("secrets".to_owned(), json!(secrets))));
 
-            text += &format!("\n[deploy.{provider}]\n");
-            for (name, value) in lines {
+            for (name, value) in variables {
                 let value = toml::Value::try_from(value)
                     .map_err(|error| Trouble::of(format!("write `{name}` as TOML"), &error))?;
-                text += &format!("{name} = {value}\n");
+                draft.set(&["deploy", provider.id(), &name], &value);
             }
         }
-        Ok(text)
+        Ok(draft.text())
     }
 }
 
+fn check_folder(folder: &Path, deployment: &Deployment) -> Result<(), Trouble> {
+    if deployment.form == Form::Child {
+        return Err(Trouble::new(format!(
+            "{} has child modules, whose state belongs to your own Terraform",
+            shown(folder)
+        ))
+        .hint("keep using `cargo jointlambda build` for this deployment"));
+    }
+    if deployment.roots.is_empty() {
+        return Err(Trouble::new(format!(
+            "{} is no output folder of `cargo jointlambda build`",
+            shown(folder)
+        ))
+        .hint("name the folder that has the Terraform in aws/ or aliyun/"));
+    }
+    Ok(())
+}
+
 impl Root {
-    fn read(session: &Session, root: &Path) -> Result<Self, Trouble> {
-        let terraform = || session.terraform.as_the_user(root);
+    fn read(accounts: &Accounts, root: &Path) -> Result<Self, Trouble> {
+        let terraform = || accounts.terraform.as_the_user(root);
         run(terraform().args(["init", "-no-color"]), root)?;
 
         let state = run(terraform().args(["state", "pull"]), root)?;
-        let deployed = deployed_variables(root, &serde_json::from_slice(&state).unwrap_or_default())?;
+        let (deployed, declared) =
+            deployed_variables(root, &serde_json::from_slice(&state).unwrap_or_default())?;
 
         // The plan has secrets, and only its owner can read a temporary folder.
         let temporary =
@@ -246,7 +243,7 @@ impl Root {
         };
         adopted.secrets.environment =
             serde_json::from_value(deployed["environment"].clone()).unwrap_or_default();
-        adopted.sort_variables(&plan, &module_in(root)["variable"]);
+        adopted.sort_variables(&plan, &declared.into());
         Ok(adopted)
     }
 
@@ -272,8 +269,9 @@ fn typed(value: &Value, kind: &Value) -> Value {
     text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_else(|| value.clone())
 }
 
-/// The variables that the state shows: the secrets, which nobody should have to type again, and who may call the URLs.
-fn deployed_variables(root: &Path, state: &Value) -> Result<Map<String, Value>, Trouble> {
+/// The variables that the state shows: the secrets, which nobody should have to type again, and who may call the URLs. The
+/// declarations of all generated variables come with them.
+fn deployed_variables(root: &Path, state: &Value) -> Result<(Arguments, Arguments), Trouble> {
     let resources = || state["resources"].as_array().into_iter().flatten();
     let is_sweeper = |resource: &&Value| {
         resource["name"] == SWEEPER
@@ -292,9 +290,8 @@ fn deployed_variables(root: &Path, state: &Value) -> Result<Map<String, Value>, 
 
     // The module sets some variables itself.
     let module = sweeper["module"].as_str().unwrap_or_default().trim_start_matches("module.");
-    let module =
-        module_in(&root.join(module_in(root)["module"][module]["source"].as_str().unwrap_or_default()));
-    environment.retain(|name, _| module["locals"]["environment"][SWEEPER].get(name).is_none());
+    let Applied { declared, environment: generated } = deployment::variables_in(root, module);
+    environment.retain(|name, _| !generated.contains(name));
 
     let mut variables =
         Map::from_iter([("keys".to_owned(), keys), ("environment".to_owned(), environment.into())]);
@@ -302,7 +299,7 @@ fn deployed_variables(root: &Path, state: &Value) -> Result<Map<String, Value>, 
     if urls.any(|url| url["instances"][0]["attributes"]["authorization_type"] == "AWS_IAM") {
         variables.insert("url_authorization".to_owned(), "AWS_IAM".into());
     }
-    Ok(variables)
+    Ok((variables, declared))
 }
 
 /// Fails unless a plan is empty. The error names attributes, and no values.
@@ -337,24 +334,9 @@ fn refuse_differences(root: &Path, plan: &Value) -> Result<(), Trouble> {
         .hint("set the variables of your last `apply`, as TF_VAR_NAME or in terraform.tfvars; if you have built since, apply first"))
 }
 
-/// The adoption replaces the package's settings by those of the folder, and must lose nothing by that.
-fn check_package_settings(session: &Session, folder: &Path) -> Result<(), Trouble> {
-    let Some(text) = settings::read(&session.settings_path)? else { return Ok(()) };
-    if text.starts_with(&session.text) {
-        return Ok(());
-    }
-
-    match notes::unused_settings(&session.settings_path, &session.text, folder) {
-        Some(difference) => {
-            Err(Trouble::new(difference).hint("copy that file over the package's, and adopt then"))
-        }
-        None => Ok(()),
-    }
-}
-
 /// Copies the Terraform files that the user has put beside a generated root. A backend is of no use any more.
 fn copy_own_files(folder: &Path, provider: Provider, to: &Path) -> Result<(), Trouble> {
-    let (root, generated) = (folder.join(provider.id()), output::written(folder)?);
+    let (root, generated) = (folder.join(provider.id()), written_in(folder)?);
 
     for entry in fs::read_dir(&root).map_err(|error| failed_to("read", &root, &error))?.flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();

@@ -11,13 +11,15 @@ use std::{
 use jointlambda_settings::agent::{Request, saved_copy};
 use walkdir::WalkDir;
 
-use super::{agent::Agent, record::Content, say};
 use crate::{
-    build::{modules::MODULE_FILE, shown},
-    output,
-    package::sha256,
-    platform::Provider,
-    project::Project,
+    deployment::{MANIFEST, Manifest},
+    digits::sha256,
+    package::{
+        platform::{Provider, has_terraform},
+        project::Project,
+    },
+    release::{agent::Agent, record::Content},
+    terminal::{failed_to, say, shown},
     trouble::Trouble,
 };
 
@@ -61,17 +63,12 @@ impl Folder {
 
     /// The file from which the agent and the CLI read the settings.
     pub(super) fn settings_path(&self) -> PathBuf {
-        self.top.join(crate::settings::FILE)
+        self.top.join(jointlambda_settings::FILE)
     }
 
     /// The folder of a provider's Terraform root.
     pub(super) fn root(&self, provider: Provider) -> PathBuf {
         self.files.join(provider.id())
-    }
-
-    /// The providers that have a root.
-    pub(super) fn providers(&self) -> Vec<Provider> {
-        providers_in(&self.files)
     }
 
     /// Makes the folder hold these files and no others, apart from Terraform's downloads and states.
@@ -113,7 +110,7 @@ impl Folder {
     pub(super) fn built_files(&self) -> Result<BTreeMap<String, Content>, Trouble> {
         let mut files = BTreeMap::new();
 
-        for name in output::written(&self.files)?.into_iter().filter(|name| !name.contains("/image/")) {
+        for name in written_in(&self.files)?.into_iter().filter(|name| !name.contains("/image/")) {
             let path = self.files.join(&name);
             match read(&path) {
                 Ok(content) => _ = files.insert(name, content),
@@ -183,8 +180,7 @@ impl Folder {
 
     /// The key and the file of each provider's state.
     pub(super) fn states(&self) -> Vec<(String, PathBuf)> {
-        let with_terraform =
-            Provider::ALL.iter().filter(|&&provider| crate::terraform::writer(provider).is_ok());
+        let with_terraform = Provider::ALL.iter().filter(|&&provider| has_terraform(provider));
         with_terraform
             .map(|&provider| (format!("{provider}.tfstate"), self.root(provider).join(STATE_FILE)))
             .collect()
@@ -202,23 +198,15 @@ impl Folder {
     }
 }
 
-/// The providers that have a root in an output folder.
-pub(super) fn providers_in(out: &Path) -> Vec<Provider> {
-    Provider::ALL
-        .iter()
-        .copied()
-        .filter(|provider| out.join(provider.id()).join(MODULE_FILE).exists())
-        .collect()
+/// The paths of the files that the tool has written into an output folder.
+pub(super) fn written_in(out: &Path) -> Result<Vec<String>, Trouble> {
+    Ok(Manifest::read(out)?.files.into_keys().chain([MANIFEST.to_owned()]).collect())
 }
 
 /// Copies a file, and creates its folder.
 pub(super) fn copy(from: &Path, to: &Path) -> Result<(), Trouble> {
     let copied = fs::create_dir_all(to.parent().unwrap_or(to)).and_then(|()| fs::copy(from, to));
     copied.map(drop).map_err(|error| failed_to("copy", from, &error))
-}
-
-pub(crate) fn failed_to(action: &str, path: &Path, error: &io::Error) -> Trouble {
-    Trouble::of(format!("{action} {}", shown(path)), error)
 }
 
 fn has_unsaved_changes(state: &Path) -> bool {

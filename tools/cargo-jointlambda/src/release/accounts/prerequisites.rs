@@ -7,11 +7,12 @@ use std::{
 };
 
 use crate::{
-    args::CompileArgs,
-    compile::{self, cargo},
-    platform::{GLIBC_OF_DEBIAN_12, Provider, Version, platform_with},
-    rebuild::install_zigbuild,
-    terraform::identity::key_variables,
+    package::{
+        args::CompileArgs,
+        compile::{self, cargo},
+        platform::{GLIBC_OF_DEBIAN_12, Provider, Version, key_variables, platform_with},
+        rebuild::install_zigbuild,
+    },
     trouble::Trouble,
 };
 

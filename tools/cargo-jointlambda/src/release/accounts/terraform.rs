@@ -6,6 +6,7 @@
 //! Source of the messages: "Machine-readable UI" in Terraform's documentation.
 
 use std::{
+    collections::BTreeMap,
     env,
     fs::File,
     io::{self, BufRead as _, BufReader},
@@ -22,15 +23,20 @@ use std::{
 
 use jointlambda_settings::agent::Request;
 use rustix::process::{Pid, Signal, kill_process_group};
-use serde::Serialize;
 use serde_json::Value;
 use signal_hook::{
     consts::{SIGHUP, SIGINT, SIGTERM},
     flag,
 };
 
-use super::{agent::Agent, say};
-use crate::trouble::Trouble;
+use crate::{
+    release::{
+        agent::Agent,
+        target::{Action, Change, Inputs},
+    },
+    terminal::say,
+    trouble::Trouble,
+};
 
 const LOG_FILE: &str = "terraform.log";
 /// The shell holds the agent's stdin open for Terraform. Terraform must not inherit that, because a provider can outlive it.
@@ -44,6 +50,8 @@ const MOST_ERRORS: usize = 10;
 const UNDECLARED: &str = "Value for undeclared variable";
 /// Parts of the errors with which the services refuse to create what exists, in lower case.
 const EXISTS: [&str; 4] = ["already exist", "alreadyexist", "alreadyownedbyyou", "resourceinuse"];
+/// The prefixes of the variables with which a shell would change what Terraform does.
+const NOT_INHERITED: [&str; 4] = ["TF_VAR_", "TF_CLI_ARGS", "TF_WORKSPACE", "TF_DATA_DIR"];
 
 pub(super) struct Terraform {
     program: PathBuf,
@@ -52,43 +60,22 @@ pub(super) struct Terraform {
     is_interrupted: Arc<AtomicBool>,
 }
 
-/// A change to a resource that Terraform plans.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Change {
-    pub(super) address: String,
-    /// The root's call of the resource's module. Empty for a resource of the root.
-    #[serde(skip)]
-    pub(super) module: String,
-    /// The type of the resource.
-    #[serde(skip)]
-    pub(super) kind: String,
-    /// `create`, `update`, `replace`, `delete` or `import`.
-    pub(super) action: String,
-}
-
 /// What a command has printed.
 #[derive(Default)]
 pub(super) struct Messages {
+    /// The command, if it has failed.
+    failed: Option<String>,
     pub(super) changes: Vec<Change>,
     /// The variables that have a value, but no declaration. Terraform names only the first two.
     pub(super) undeclared: Vec<String>,
     errors: Vec<String>,
-    /// The resources that exist, although the state lacks them.
-    existing: Vec<String>,
+    /// The addresses of the resources that exist although the state lacks them, each with the error.
+    pub(super) existing: BTreeMap<String, String>,
+    /// The addresses of the resources whose creation has not finished.
+    pub(super) tainted: Vec<String>,
     /// The lines that are no JSON, as from `init`.
     plain: Vec<String>,
     applied: usize,
-}
-
-impl Change {
-    pub(super) fn deletes(&self) -> bool {
-        ["delete", "replace"].contains(&self.action.as_str())
-    }
-
-    /// Whether this is one of the guards, which exist only in the state.
-    pub(super) fn is_guard(&self) -> bool {
-        self.kind == "terraform_data"
-    }
 }
 
 impl Terraform {
@@ -111,15 +98,13 @@ impl Terraform {
         command
     }
 
-    /// Runs a command in a root of the work folder. If `is_leased`, the command is stopped when the lease is lost. No error
-    /// contains one of the `secrets`.
+    /// Runs a command in a root of the work folder. If `is_leased`, the command is stopped when the lease is lost.
     pub(super) fn run(
         &self,
         root: &Path,
         arguments: &[String],
         agent: &Agent,
         is_leased: bool,
-        secrets: &[String],
     ) -> Result<Messages, Trouble> {
         let name = root.file_name().unwrap_or_default().to_string_lossy();
         let title = format!("`terraform {}` for {name}", arguments[0]);
@@ -146,19 +131,31 @@ impl Terraform {
             );
         }
         if self.is_interrupted.load(Ordering::SeqCst) {
-            return Err(Trouble::new("interrupted")
-                .hint("repeat this command to finish")
-                .after_interruption());
+            return Err(Trouble::interrupted());
         }
-        if !has_succeeded {
-            return Err(messages.into_trouble(&title, &name, secrets));
-        }
-        Ok(messages)
+        Ok(Messages { failed: (!has_succeeded).then_some(title), ..messages })
+    }
+
+    /// The plan for some resources, with the values of their attributes. It has secrets, and only its owner can read a temporary folder.
+    pub(super) fn planned_values<'a>(
+        &self,
+        root: &Path,
+        addresses: impl Iterator<Item = &'a String>,
+    ) -> Option<Value> {
+        let folder = tempfile::tempdir().ok()?;
+        let plan = folder.path().join("plan");
+
+        let mut command = isolated(self.as_the_user(root));
+        command.args(["plan", "-refresh=false", &format!("-out={}", plan.display())]);
+        command.args(addresses.map(|address| format!("-target={address}"))).output().ok()?;
+
+        let shown = isolated(self.as_the_user(root)).args(["show", "-json"]).arg(plan).output().ok()?;
+        serde_json::from_slice(&shown.stdout).ok()
     }
 
     fn start(&self, root: &Path, arguments: &[String], agent: &Agent) -> io::Result<(Child, File)> {
         let terraform = self.as_the_user(root);
-        let mut command = Command::new("sh");
+        let mut command = isolated(Command::new("sh"));
         command
             .args(["-c", WRAPPER, "sh"])
             .arg(terraform.get_program())
@@ -166,21 +163,20 @@ impl Terraform {
             .args(arguments);
         command.envs(terraform.get_envs().filter_map(|(name, value)| Some((name, value?))));
 
-        // Every checkout must deploy the same, so variables come only from the settings.
-        for (name, _) in env::vars_os() {
-            let text = name.to_string_lossy();
-            if ["TF_VAR_", "TF_CLI_ARGS", "TF_WORKSPACE", "TF_DATA_DIR"]
-                .iter()
-                .any(|start| text.starts_with(start))
-            {
-                command.env_remove(name);
-            }
-        }
-
         let log = File::create(root.join(LOG_FILE))?;
         command.stdin(agent.keep_alive()?).stdout(log.try_clone()?).stderr(log).process_group(0);
         Ok((command.spawn()?, File::open(root.join(LOG_FILE))?))
     }
+}
+
+/// Every checkout must deploy the same, so variables come only from the settings.
+fn isolated(mut command: Command) -> Command {
+    for (name, _) in env::vars_os() {
+        if NOT_INHERITED.iter().any(|start| name.to_string_lossy().starts_with(start)) {
+            command.env_remove(name);
+        }
+    }
+    command
 }
 
 /// Reads the log until Terraform has ended, and returns whether it has succeeded. Terraform is interrupted only once, because a
@@ -214,6 +210,14 @@ fn follow(
 }
 
 impl Messages {
+    /// Fails if the command has failed. The error contains none of the root's secrets.
+    pub(super) fn succeeded(mut self, root: &Inputs) -> Result<Self, Trouble> {
+        match self.failed.take() {
+            None => Ok(self),
+            Some(title) => Err(self.into_trouble(&title, root.provider.id(), &root.secrets)),
+        }
+    }
+
     fn add(&mut self, line: &str) {
         let Ok(message) = serde_json::from_str::<Value>(line) else {
             self.plain.extend((!line.is_empty()).then(|| line.to_owned()));
@@ -221,7 +225,12 @@ impl Messages {
         };
 
         match message["type"].as_str().unwrap_or_default() {
-            "planned_change" => self.changes.extend(change_in(&message["change"])),
+            "planned_change" => {
+                let Some(change) = change_in(&message["change"]) else { return };
+                self.tainted
+                    .extend((message["change"]["reason"] == "tainted").then(|| change.address.clone()));
+                self.changes.push(change);
+            }
             "apply_complete" => {
                 let Some(change) = change_in(&message["hook"]).filter(|change| !change.is_guard()) else {
                     return;
@@ -229,12 +238,13 @@ impl Messages {
                 self.applied += 1;
                 // A replacement is a deletion and a creation.
                 let steps = self.changes.iter().filter(|change| !change.is_guard());
-                let all: usize = steps.map(|change| if change.action == "replace" { 2 } else { 1 }).sum();
+                let all: usize =
+                    steps.map(|change| if change.action == Action::Replace { 2 } else { 1 }).sum();
                 say(&format!(
                     "  [{}/{}] {} {}",
                     self.applied,
                     all.max(self.applied),
-                    change.action,
+                    change.action.word(),
                     change.address
                 ));
             }
@@ -254,7 +264,7 @@ impl Messages {
 
             if !text("address").is_empty() && EXISTS.iter().any(|words| error.to_lowercase().contains(words))
             {
-                self.existing.push(text("address").to_owned());
+                self.existing.insert(text("address").to_owned(), error.clone());
             }
             self.errors.push(error);
         }
@@ -276,12 +286,12 @@ impl Messages {
             Trouble::new(format!("{title} failed")).details(errors.into_iter().take(MOST_ERRORS).map(hidden));
 
         if self.existing.is_empty() {
-            return trouble.hint("remove the cause, and repeat this command");
+            return trouble.hint("remove the cause, and repeat this command; if a whole cloud is lost, pass its name as `--without CLOUD`");
         }
-        let blocks = self.existing.iter().map(|address| format!("to import: {address}"));
+        let blocks = self.existing.keys().map(|address| format!("to import: {address}"));
         trouble.details(blocks).hint(format!(
-            "if Terraform was killed while it created these resources, delete them, or give each an `import` block in the \
-             package's terraform/{provider}/imports.tf; then repeat this command"
+            "these resources may be somebody else's: choose other names; or delete them, or give each an `import` block in the \
+             package's terraform/{provider}/imports.tf, and repeat this command"
         ))
     }
 }
@@ -289,18 +299,12 @@ impl Messages {
 /// The change in a message, unless it only reads or moves a resource.
 fn change_in(message: &Value) -> Option<Change> {
     let text = |name: &str| message["resource"][name].as_str();
-    let action = match message["action"].as_str()? {
-        _ if message.get("importing").is_some() => "import",
-        action @ ("create" | "update" | "replace" | "delete") => action,
-        _ => return None,
+    let action = if message.get("importing").is_some() {
+        Action::Import
+    } else {
+        Action::named(message["action"].as_str()?)?
     };
-
-    Some(Change {
-        address: text("addr")?.to_owned(),
-        module: text("module").unwrap_or_default().trim_start_matches("module.").to_owned(),
-        kind: text("resource_type")?.to_owned(),
-        action: action.to_owned(),
-    })
+    Some(Change::new(text("addr")?, text("resource_type")?, action))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use jointlambda_dev::{
     Deployed, Variables,
     aliyun::{self, Uploads},
     aws::{self, Ministack},
-    documents::Plan,
+    documents::{Plan, Resource},
 };
 use jointlambda_settings::dev::FOLDER;
 use serde::{Deserialize, Serialize};
@@ -21,10 +21,9 @@ use tokio::runtime::{Builder, Runtime};
 
 use super::folder::Folder;
 use crate::{
-    build::shown,
-    deploy::say,
-    platform::Provider,
-    project::Project,
+    deployment::Place,
+    package::{platform::Provider, project::Project},
+    terminal::{say, shown},
     trouble::{Trouble, quoted},
 };
 
@@ -33,7 +32,7 @@ const PYTHON_VARIABLE: &str = "JOINTLAMBDA_DEV_PYTHON";
 /// How long an upload waits before its function is invoked again.
 const RETRY: Duration = Duration::from_secs(1);
 
-pub(super) struct Clouds {
+pub(crate) struct Clouds {
     /// `None` if the package has no binary for AWS.
     python: Option<PathBuf>,
     folder: PathBuf,
@@ -54,21 +53,15 @@ struct State {
     down: BTreeMap<Place, bool>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
-    pub(super) provider: Provider,
-    pub(super) region: String,
-}
-
 /// What is deployed on a ministack that has saved its state.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct SavedAws {
+pub(crate) struct SavedAws {
     port: u16,
     deployed: Deployed,
 }
 
 /// Installs ministack if the package needs it. Returns the interpreter that has it.
-pub(super) fn python_for(project: &Project) -> Result<Option<PathBuf>, Trouble> {
+pub(crate) fn python_for(project: &Project) -> Result<Option<PathBuf>, Trouble> {
     if project.programs.iter().all(|program| program.provider != Provider::AWS) {
         return Ok(None);
     }
@@ -88,7 +81,7 @@ pub(super) fn python_for(project: &Project) -> Result<Option<PathBuf>, Trouble> 
 }
 
 impl Clouds {
-    pub(super) fn new(folder: &Folder, python: Option<PathBuf>, saved: SavedAws) -> Result<Self, Trouble> {
+    pub(crate) fn new(folder: &Folder, python: Option<PathBuf>, saved: SavedAws) -> Result<Self, Trouble> {
         let runtime = Builder::new_multi_thread()
             .enable_all()
             .build()
@@ -102,7 +95,7 @@ impl Clouds {
     }
 
     /// Starts the emulators for these clouds, unless they run.
-    pub(super) fn start(&self, places: BTreeMap<String, Place>) -> Result<(), Trouble> {
+    pub(crate) fn start(&self, places: BTreeMap<String, Place>) -> Result<(), Trouble> {
         let mut state = self.state();
 
         for Place { provider, region } in places.values() {
@@ -126,62 +119,56 @@ impl Clouds {
     }
 
     /// The region of the emulator of Alibaba Cloud, if that runs.
-    pub(super) fn aliyun_region(&self) -> Option<String> {
+    pub(crate) fn aliyun_region(&self) -> Option<String> {
         self.state().aliyun.as_ref().map(|(account, _)| account.region().to_owned())
     }
 
     /// The names of the workflows' clouds.
-    pub(super) fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         self.state().places.keys().cloned().collect()
     }
 
     /// The variables with which the functions of a provider find all emulators. ministack tells its functions its own address.
-    pub(super) fn endpoints_for(&self, provider: Provider) -> Variables {
+    pub(crate) fn endpoints_for(&self, provider: Provider) -> Variables {
         let state = self.state();
         let of_aws = state.aws().filter(|_| provider != Provider::AWS).map(aws::Account::endpoints);
         of_aws.into_iter().chain(state.aliyun().map(|account| account.endpoints())).flatten().collect()
     }
 
     /// The variables with which a client reaches all emulators, as their administrator.
-    pub(super) fn client_environment(&self) -> Variables {
+    pub(crate) fn client_environment(&self) -> Variables {
         let state = self.state();
         let of_aws = state.aws().map(|account| [account.endpoints(), account.credentials()]);
         let of_aliyun = state.aliyun().map(|account| [account.endpoints(), account.credentials()]);
         of_aws.into_iter().chain(of_aliyun).flatten().flatten().collect()
     }
 
-    /// The outputs of a root, as far as they are known from what is deployed.
-    pub(super) fn outputs(
+    /// Evaluates a root. Its outputs are known as far as they follow from what is deployed.
+    pub(super) fn evaluate(
         &self,
         provider: Provider,
         root: &Path,
         variables: &Map<String, Value>,
-    ) -> Result<Map<String, Value>, Trouble> {
-        let plan = Plan::new(root, variables, &self.deployed(provider));
-        plan.map(|plan| plan.outputs).map_err(|why| failed_to_deploy(provider, &why))
+    ) -> Result<Plan, Trouble> {
+        Plan::new(root, variables, &self.deployed(provider)).map_err(|why| failed_to_deploy(provider, &why))
     }
 
-    /// Changes what is deployed on a provider into what its root says.
-    pub(super) fn apply(
-        &self,
-        provider: Provider,
-        root: &Path,
-        variables: &Map<String, Value>,
-    ) -> Result<(), Trouble> {
+    /// The resources that exist on a provider.
+    pub(super) fn resources(&self, provider: Provider) -> Vec<Resource> {
+        self.deployed(provider).resources
+    }
+
+    /// Changes what is deployed on a provider into these resources.
+    pub(super) fn apply(&self, provider: Provider, resources: &[Resource]) -> Result<(), Trouble> {
         let earlier = self.deployed(provider);
-        let plan = Plan::new(root, variables, &earlier).map_err(|why| failed_to_deploy(provider, &why))?;
         let (aws, aliyun) = {
             let state = self.state();
             (state.aws(), state.aliyun())
         };
 
         let applied = match (provider, aws, aliyun) {
-            (Provider::AWS, Some(account), _) => {
-                self.runtime.block_on(account.apply(&plan.resources, earlier))
-            }
-            (Provider::ALIYUN, _, Some(account)) => {
-                self.runtime.block_on(account.apply(&plan.resources, earlier))
-            }
+            (Provider::AWS, Some(account), _) => self.runtime.block_on(account.apply(resources, earlier)),
+            (Provider::ALIYUN, _, Some(account)) => self.runtime.block_on(account.apply(resources, earlier)),
             _ => Err("its emulator does not run".to_owned()),
         };
         self.check()?;
@@ -192,7 +179,7 @@ impl Clouds {
     }
 
     /// Fails if ministack has crashed. The other emulator is a part of this process.
-    pub(super) fn check(&self) -> Result<(), Trouble> {
+    pub(crate) fn check(&self) -> Result<(), Trouble> {
         let mut state = self.state();
         let Some(ministack) = &mut state.ministack else { return Ok(()) };
         if !ministack.has_ended() {
@@ -204,7 +191,7 @@ impl Clouds {
     }
 
     /// Takes a cloud down, with its stores or without them. `None` brings the cloud back. Returns what has happened.
-    pub(super) fn set_outage(&self, cloud: &str, with_stores: Option<bool>) -> Result<String, Trouble> {
+    pub(crate) fn set_outage(&self, cloud: &str, with_stores: Option<bool>) -> Result<String, Trouble> {
         let mut state = self.state();
         let found = state.places.iter().find(|(name, _)| name.eq_ignore_ascii_case(cloud));
         let (name, place) = found.map(|(name, place)| (name.clone(), place.clone())).ok_or_else(|| {
@@ -227,12 +214,16 @@ impl Clouds {
         })
     }
 
-    pub(super) fn has_stores_down(&self) -> bool {
-        self.state().down.values().any(|&with_stores| with_stores)
+    /// The clouds that are down, by their names.
+    pub(crate) fn down(&self) -> BTreeMap<String, Place> {
+        let state = self.state();
+        let mut places = state.places.clone();
+        places.retain(|_, place| state.down.contains_key(place));
+        places
     }
 
     /// Puts an object into a bucket whose uploads start runs.
-    pub(super) fn upload(&self, bucket: &str, key: &str, bytes: Vec<u8>) -> Result<(), Trouble> {
+    pub(crate) fn upload(&self, bucket: &str, key: &str, bytes: Vec<u8>) -> Result<(), Trouble> {
         let state = self.state();
         let mut all = state.deployed.iter();
         let place = all.find_map(|(&provider, deployed)| {
@@ -259,7 +250,7 @@ impl Clouds {
     }
 
     /// Invokes each sweeper. A sweeper logs its own errors.
-    pub(super) fn fire_timers(&self) {
+    pub(crate) fn fire_timers(&self) {
         let state = self.state();
         let timers = |provider| {
             state.deployed.get(&provider).map(|deployed| deployed.timers.clone()).unwrap_or_default()
@@ -277,7 +268,7 @@ impl Clouds {
     }
 
     /// Invokes the functions that watch the new objects on OSS. An event waits while its function is down.
-    pub(super) fn deliver_uploads(&self) {
+    pub(crate) fn deliver_uploads(&self) {
         let State { aliyun: Some((account, uploads)), deployed, .. } = &mut *self.state() else { return };
         let Some(deployed) = deployed.get(&Provider::ALIYUN) else { return };
 
@@ -294,7 +285,7 @@ impl Clouds {
     /// Ends the emulators and their functions. Returns what the next `dev` can continue with.
     ///
     /// The emulator of Alibaba Cloud has its rows in memory. Without those, the rows on AWS would be of no use.
-    pub(super) fn stop(self) -> Option<SavedAws> {
+    pub(crate) fn stop(self) -> Option<SavedAws> {
         self.runtime.shutdown_timeout(RETRY);
         let mut state = self.state.into_inner().unwrap_or_else(PoisonError::into_inner);
         let deployed = state.deployed.remove(&Provider::AWS).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! The folder of a package's `dev`, below cargo's target folder, and what it keeps from one start to the next.
 
 use std::{
+    collections::BTreeMap,
     fs::{self, DirBuilder, File},
     io,
     os::unix::fs::DirBuilderExt as _,
@@ -12,12 +13,11 @@ use std::{
 use jointlambda_settings::dev::{FOLDER, RELEASING_LOCK, RUNNING_LOCK, SESSION_FILE, Session};
 use serde::{Deserialize, Serialize};
 
-use super::{clouds::SavedAws, release::History};
+use super::clouds::SavedAws;
 use crate::{
-    build::shown,
-    compile,
-    deploy::{folder::failed_to, say},
-    project::Project,
+    digits::random_secret,
+    package::{compile, project::Project},
+    terminal::{failed_to, say, shown},
     trouble::Trouble,
 };
 
@@ -25,25 +25,35 @@ use crate::{
 const SAVED_FILE: &str = "saved.json";
 
 /// The folder, for as long as no other `dev` may use it.
-pub(super) struct Folder {
+pub(crate) struct Folder {
     path: PathBuf,
     _running: File,
 }
 
 /// What a `dev` leaves to the next one, beside the state that ministack saves.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Saved {
-    pub(super) history: History,
-    pub(super) aws: SavedAws,
+pub(crate) struct Saved {
+    pub(crate) history: History,
+    pub(crate) aws: SavedAws,
+}
+
+/// Which binaries the earlier releases have left.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct History {
+    pub(crate) signing_secret: String,
+    /// The number of the last release that has changed the emulators.
+    pub(crate) last: u32,
+    /// For each deployed version, the number of the release whose binaries it runs.
+    pub(crate) versions: BTreeMap<String, u32>,
 }
 
 /// The path of the folder. The package's CLI finds it by its own name.
-pub(super) fn path_for(project: &Project) -> Result<PathBuf, Trouble> {
+pub(crate) fn path_for(project: &Project) -> Result<PathBuf, Trouble> {
     Ok(project.target_directory.join(FOLDER).join(&compile::cli_of(project)?.0))
 }
 
 impl Folder {
-    pub(super) fn claim(project: &Project) -> Result<Self, Trouble> {
+    pub(crate) fn claim(project: &Project) -> Result<Self, Trouble> {
         let path = path_for(project)?;
         let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
         let running = created.and_then(|()| File::create(path.join(RUNNING_LOCK)));
@@ -64,21 +74,21 @@ impl Folder {
         Ok(Folder { path, _running: running })
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// A path among the files that belong to the emulators' current content.
-    pub(super) fn state(&self, name: &str) -> PathBuf {
+    pub(crate) fn state(&self, name: &str) -> PathBuf {
         self.path.join("state").join(name)
     }
 
-    pub(super) fn logs(&self) -> PathBuf {
+    pub(crate) fn logs(&self) -> PathBuf {
         self.state("logs")
     }
 
     /// Takes what the last `dev` has saved. If it has saved nothing, this one begins with nothing.
-    pub(super) fn restore(&self) -> Result<Saved, Trouble> {
+    pub(crate) fn restore(&self) -> Result<Saved, Trouble> {
         let (state, file) = (self.state(""), self.state(SAVED_FILE));
         let saved = fs::read(&file).ok().and_then(|text| serde_json::from_slice::<Saved>(&text).ok());
 
@@ -93,34 +103,36 @@ impl Folder {
         };
         prepare().map_err(|error| failed_to("prepare", &state, &error))?;
 
-        if saved.is_some() {
-            say(&format!(
-                "Continuing with the runs of the last time. To begin without them, delete {}.",
-                shown(&state)
-            ));
-        }
-        saved.map_or_else(|| Ok(Saved { history: History::new()?, aws: SavedAws::default() }), Ok)
+        let Some(saved) = saved else {
+            let history = History { signing_secret: random_secret()?, last: 0, versions: BTreeMap::new() };
+            return Ok(Saved { history, aws: SavedAws::default() });
+        };
+        say(&format!(
+            "Continuing with the runs of the last time. To begin without them, delete {}.",
+            shown(&state)
+        ));
+        Ok(saved)
     }
 
-    pub(super) fn save(&self, saved: &Saved) -> Result<(), Trouble> {
+    pub(crate) fn save(&self, saved: &Saved) -> Result<(), Trouble> {
         write_json(&self.state(SAVED_FILE), saved)
     }
 
     /// Lets the package's CLI wait until the returned file is dropped.
-    pub(super) fn hold_clients(&self) -> Result<File, Trouble> {
+    pub(crate) fn hold_clients(&self) -> Result<File, Trouble> {
         let path = self.path.join(RELEASING_LOCK);
         let locked = File::create(&path).and_then(|file| file.lock().map(|()| file));
         locked.map_err(|error| failed_to("lock", &path, &error))
     }
 
     /// Tells the package's CLI how to reach the emulators.
-    pub(super) fn publish(&self, session: &Session) -> Result<(), Trouble> {
+    pub(crate) fn publish(&self, session: &Session) -> Result<(), Trouble> {
         write_json(&self.path.join(SESSION_FILE), session)
     }
 }
 
 /// Writes a file that others never see half written.
-pub(super) fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Trouble> {
+pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Trouble> {
     let (draft, text) =
         (path.with_extension("new"), serde_json::to_vec(value).expect("strings and maps serialise"));
     fs::write(&draft, text)

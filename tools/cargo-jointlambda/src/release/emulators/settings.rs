@@ -1,12 +1,12 @@
 //! Turns the package's settings into settings for the emulators, which name no real account and no address outside of loopback.
 
-use std::{env, path::Path};
+use std::collections::BTreeMap;
 
-use jointlambda_dev::{Variables, aws};
-use jointlambda_settings::{File, dev::leads_outside};
+use jointlambda_dev::aws;
+use jointlambda_settings::{File, deploy::RootSection, dev::leads_outside};
 use toml::{Table, Value};
 
-use crate::{deploy::SECRET_PREFIX, platform::Provider, settings, trouble::Trouble};
+use crate::{deployment::Inputs, package::platform::Provider, trouble::Trouble};
 
 /// The sections that are about real accounts.
 const OF_ACCOUNTS: [&str; 3] = ["build", "deploy", "moved_from"];
@@ -21,20 +21,18 @@ const OF_CLOUDS: [&str; 7] = [
     "table_endpoint",
 ];
 
-pub(super) struct Emulated {
+pub(crate) struct Emulated {
     /// The text for the emulators.
-    pub(super) text: String,
-    original: File,
+    pub(crate) text: String,
+    /// The environment and the secrets that `deploy` would give the functions on each provider.
+    pub(crate) inputs: BTreeMap<Provider, Inputs>,
+    pub(crate) notes: Vec<String>,
 }
 
 impl Emulated {
-    pub(super) fn read(path: &Path) -> Result<Self, Trouble> {
-        Emulated::new(&settings::read(path)?.unwrap_or_default())
-    }
-
-    fn new(text: &str) -> Result<Self, Trouble> {
+    pub(crate) fn new(text: &str) -> Result<Self, Trouble> {
         let original = File::read(text)?;
-        if original.quorum.is_some() || original.clouds.values().any(|cloud| cloud.database.is_some()) {
+        if !original.stores.is_empty() || original.clouds.values().any(|cloud| cloud.database.is_some()) {
             return Err(without_databases());
         }
 
@@ -52,33 +50,40 @@ impl Emulated {
         if let Some(Value::Table(telemetry)) = all.get_mut("telemetry") {
             telemetry.retain(|key, value| key != "sweeper" || value.as_str().is_some_and(is_on_loopback));
         }
-        Ok(Emulated { text: all.to_string(), original })
-    }
 
-    /// The variables that `deploy` would give the functions on a provider, except those that could lead to a real account.
-    pub(super) fn environment(&self, provider: Provider, notes: &mut Vec<String>) -> Variables {
-        let Some(root) = self.original.deploy.as_ref().and_then(|deploy| deploy.root(provider)) else {
-            return Variables::new();
-        };
-        let given = root.variables.get("environment").cloned().unwrap_or_default();
-        let mut variables: Variables = serde_json::from_value(given).unwrap_or_default();
-
-        for name in &root.secrets {
-            match env::var(format!("{SECRET_PREFIX}{name}")) {
-                Ok(value) => _ = variables.insert(name.clone(), value),
-                Err(_) => notes.push(format!(
-                    "the functions lack the secret {name}: start `dev` with {SECRET_PREFIX}{name}"
-                )),
+        let mut emulated = Emulated { text: all.to_string(), inputs: BTreeMap::new(), notes: Vec::new() };
+        for &provider in Provider::ALL {
+            if let Some(section) = original.deploy.as_ref().and_then(|deploy| deploy.root(provider)) {
+                emulated.add_inputs(provider, section.clone());
             }
         }
-        variables.retain(|name, _| !leads_outside(name));
-        variables
+        Ok(emulated)
+    }
+
+    /// Leaves out whatever could lead a function to a real account.
+    fn add_inputs(&mut self, provider: Provider, mut section: RootSection) {
+        let mut stays = |name: &str| {
+            if leads_outside(name) {
+                self.notes.push(format!(
+                    "the functions on {} lack {name}, which could lead to a real account",
+                    provider.name()
+                ));
+            }
+            !leads_outside(name)
+        };
+
+        section.secrets.retain(|name| stays(name));
+        section.variables.retain(|name, _| name == "environment");
+        for environment in section.variables.values_mut().filter_map(serde_json::Value::as_object_mut) {
+            environment.retain(|name, _| stays(name));
+        }
+        self.inputs.insert(provider, section.into());
     }
 }
 
-pub(super) fn without_databases() -> Trouble {
-    Trouble::new("`dev` emulates neither PostgreSQL workers nor a quorum")
-        .hint("give it a stage without them, as `--stage NAME`; workers run on this machine with `cargo run -- run --target server`")
+pub(crate) fn without_databases() -> Trouble {
+    Trouble::new("`dev` emulates no PostgreSQL database, neither for workers nor as the spare of a quorum")
+        .hint("give it a stage without one, as `--stage NAME`; a third cloud can be the spare, and workers run on this machine with `cargo run -- run --target server`")
 }
 
 fn sections<'t>(all: &'t mut Table, name: &str) -> impl Iterator<Item = &'t mut Table> {
@@ -125,9 +130,10 @@ mod tests {
         assert!(!text.contains("real.example") && !text.contains("111122223333"), "{text}");
         assert!(text.contains("9d") && text.contains("orders") && text.contains(":jobs"), "{text}");
         assert_eq!(
-            emulated.environment(Provider::AWS, &mut Vec::new()),
-            [("COLOUR".into(), "red".into())].into()
+            emulated.inputs[&Provider::AWS].variables["environment"],
+            serde_json::json!({ "COLOUR": "red" })
         );
+        assert_eq!(emulated.notes.len(), 2);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use jointlambda_providers::{
 use serde_json::{Value, json};
 
 use super::root::Spec;
-use crate::{
+use crate::package::{
     described::{Described, Function, OwnFunction},
     settings::Settings,
 };

@@ -1,19 +1,13 @@
 //! Makes a child module of a root, for `build --module`. The caller has the providers, and passes one for each region.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use serde_json::{Value, json};
 
-use super::root::{Spec, regions_of};
-
-/// Whether an earlier build has written a child module.
-pub(crate) fn is_child(document: &Value, spec: &Spec) -> bool {
-    document["terraform"]["required_providers"][spec.name].get("configuration_aliases").is_some()
-}
+use super::root::Spec;
 
 /// Replaces the providers of a root by those of a caller.
-pub(crate) fn convert(root: &mut Value, spec: &Spec) {
-    let regions = regions_of(root, spec.name);
+pub(crate) fn convert(root: &mut Value, spec: &Spec, regions: &BTreeSet<String>) {
     let aliases = regions.iter().map(|region| format!("{}.{region}", spec.name));
 
     root["terraform"]["required_providers"][spec.name]["configuration_aliases"] =
@@ -22,10 +16,9 @@ pub(crate) fn convert(root: &mut Value, spec: &Spec) {
 }
 
 /// What the caller writes, on one line. `folder` has the module.
-pub(crate) fn advice(document: &Value, spec: &Spec, folder: &Path) -> String {
+pub(crate) fn advice(spec: &Spec, regions: &BTreeSet<String>, folder: &Path) -> String {
     let name = spec.name;
-    let providers =
-        Vec::from_iter(regions_of(document, name).iter().map(|region| format!("`{name}.{region}`")));
+    let providers = Vec::from_iter(regions.iter().map(|region| format!("`{name}.{region}`")));
     format!(
         "{} is a child module: call it from your own Terraform, with `keys` and the `providers` {}",
         folder.display(),

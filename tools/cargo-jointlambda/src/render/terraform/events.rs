@@ -4,8 +4,12 @@
 use jointlambda_settings::{EventSection, EventSource};
 use serde_json::Value;
 
-use super::{entrance::Resources, key_policies::Statement};
-use crate::{package::sha256, program::Part};
+use super::entrance::Resources;
+use crate::{
+    deployment::{Policy, Statement},
+    digits::sha256,
+    package::program::Part,
+};
 
 /// The longest name of a rule, a role or an alert, in bytes.
 const LONGEST_NAME: usize = 64;
@@ -22,21 +26,12 @@ pub(crate) struct OfEvents {
     pub(crate) denial: fn(region: &str, &EventSource) -> Value,
     /// Gives a policy to the role in the module of a deployment's functions.
     pub(crate) attach: fn(module: &mut Value, policy: &str),
-    /// The JSON pointer to that policy in the module.
-    pub(crate) attached_at: &'static str,
-}
-
-/// The statements for all roles and keys of an application on one provider.
-#[derive(Default)]
-pub(crate) struct Permissions {
-    pub(crate) readings: Vec<Statement>,
-    pub(crate) denials: Vec<Value>,
 }
 
 impl OfEvents {
-    /// The workflows of an application may start each other, so the sources of one concern all.
-    pub(crate) fn permissions(&self, parts: &[Part<'_>]) -> Permissions {
-        let mut permissions = Permissions::default();
+    /// The statements for all roles and keys on one provider. The workflows of an application may start each other, so the sources of one concern all.
+    pub(crate) fn permissions(&self, parts: &[Part<'_>]) -> Policy {
+        let mut permissions = Policy::default();
 
         for Part { described, settings } in parts {
             let Some((_, region)) =
@@ -46,7 +41,7 @@ impl OfEvents {
             };
             for EventSection { source, feeds_itself, .. } in settings.events.values() {
                 if let EventSource::Bucket { name, prefix } = source {
-                    permissions.readings.push((self.reading)(region, name, prefix));
+                    permissions.allow([(self.reading)(region, name, prefix)]);
                 }
                 if !feeds_itself {
                     permissions.denials.push((self.denial)(region, source));

@@ -1,38 +1,31 @@
-//! The module with the user whose access key the functions of the other provider get. Only `deploy` writes it.
+//! The module with the user whose access key the functions of the other provider get. Only a release writes it.
 //!
 //! Sources: the pages `iam_access_key` of Terraform's provider for AWS, and `ram_access_key` of that for Alibaba Cloud.
 
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use super::{Writer, literal, root::regions_of};
-use crate::platform::Provider;
+use super::{literal, root::Spec};
+use crate::{
+    deployment::{Generations, Module},
+    package::platform::{Provider, key_variables},
+};
 
-/// The name of the module, and of its folder.
-pub(crate) const MODULE: &str = "identity";
 /// The output of the root with the key: its `generation`, and its `variables` for the environment of a function.
 pub(crate) const OUTPUT: &str = "key_for_other_clouds";
 
-/// Which keys a user has. Both clouds allow two keys for a user, so the retired one works until every function has its successor.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Generations {
-    pub(crate) current: u32,
-    pub(crate) retired: Option<u32>,
+/// Calls the module in a root, with the provider of a region.
+pub(crate) fn call(root: &mut Value, spec: &Spec, region: &str) {
+    let module = Module::Identity;
+    let providers = json!({ spec.name: format!("{}.{region}", spec.name) });
+
+    root["module"][module.to_string()] = json!({ "source": format!("./{module}"), "providers": providers });
+    root["output"][OUTPUT] = json!({ "value": format!("${{module.{module}.key}}"), "sensitive": true });
 }
 
-/// The environment variables with the id and the secret of a provider's access key. A server has none.
-pub(crate) fn key_variables(provider: Provider) -> Option<[&'static str; 2]> {
-    match provider {
-        Provider::AWS => Some(["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
-        Provider::ALIYUN => Some(["ALIBABA_CLOUD_ACCESS_KEY_ID", "ALIBABA_CLOUD_ACCESS_KEY_SECRET"]),
-        _ => None,
-    }
-}
-
-/// Calls the module in a root, and returns the module. The user and its policy get this `name`.
-pub(crate) fn add(
-    root: &mut Value,
-    (provider, writer): (Provider, &Writer),
+/// The module. The user and its policy get this `name`.
+pub(crate) fn module(
+    provider: Provider,
+    spec: &Spec,
     name: &str,
     policy: &str,
     generations: Generations,
@@ -54,12 +47,6 @@ pub(crate) fn add(
     let attribute = |name: &str| Value::from(format!("${{{kind}.key-{}.{name}}}", generations.current));
     let names = key_variables(provider).expect("it is a cloud").map(str::to_owned);
     let variables = Map::from_iter(names.into_iter().zip([attribute("id"), attribute("secret")]));
-
-    // Users belong to the account, so the provider of any region will do.
-    let spec = writer.root;
-    let region = regions_of(root, spec.name).pop_first().unwrap_or_default();
-    root["module"][MODULE] = json!({ "source": format!("./{MODULE}"), "providers": { spec.name: format!("{}.{region}", spec.name) } });
-    root["output"][OUTPUT] = json!({ "value": format!("${{module.{MODULE}.key}}"), "sensitive": true });
 
     json!({
         "//": super::note(),

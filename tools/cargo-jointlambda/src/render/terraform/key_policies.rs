@@ -2,17 +2,16 @@
 //! one for a role of its caller. Users attach them by hand, so they name all versions of each workflow and all generations of a
 //! quorum.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::Path,
-};
-
 use jointlambda_settings::deploy::SIGNING_SECRET;
 use serde_json::{Value, json};
 
-use super::{OfChild, Writer, events::Permissions, from_literal};
-use crate::{build::Options, output::Files, program::Part};
+use super::Writer;
+pub(crate) use crate::deployment::Statement;
+use crate::{
+    deployment::{Deployment, Form, Policy},
+    package::program::Part,
+    render::Options,
+};
 
 /// The file with the policy for functions and workers on other clouds.
 pub(crate) const OF_FUNCTIONS: &str = "key-policy.json";
@@ -32,9 +31,6 @@ pub(crate) struct Reached<'a> {
     pub(crate) deployment: Option<(&'a str, Part<'a>)>,
 }
 
-/// Actions, and the resources for which they are allowed.
-pub(crate) type Statement = (&'static [&'static str], Vec<String>);
-
 /// How a provider writes these policies.
 pub(crate) struct Language {
     pub(crate) version: &'static str,
@@ -50,17 +46,15 @@ pub(crate) fn generations(name: &str, suffix: &str) -> impl Iterator<Item = Stri
     (1..=9).map(move |digit| format!("{name}{suffix}{digit}*"))
 }
 
-/// Adds the policies of a provider's folder. They keep what earlier deployments need, unless those are pruned. Returns
-/// notes for the user.
-pub(crate) fn add(
-    files: &mut Files,
-    (out, top): (&Path, &str),
+/// Updates the policies of a provider. They keep what earlier versions need, unless those are pruned. Returns notes for the user.
+pub(crate) fn update(
+    deployment: &mut Deployment,
     writer: &Writer,
-    child: Option<OfChild>,
     parts: &[Part<'_>],
     options: &Options,
 ) -> Vec<String> {
-    let Language { version, of_functions, of_command, reading } = writer.key_policies;
+    let Language { of_functions, of_command, reading, .. } = writer.key_policies;
+    let child = writer.child.filter(|_| deployment.form == Form::Child);
     let provider = parts[0].described.provider;
     let old_tables: Vec<_> = parts.iter().flat_map(|part| part.settings.old_tables(provider)).collect();
     let old = old_tables.iter().map(|old| Reached {
@@ -86,106 +80,44 @@ pub(crate) fn add(
 
     let of_events = writer.events.permissions(parts);
 
+    let has_identity = deployment.keys.generations().is_some();
+    let policies = &mut deployment.roots.entry(provider).or_default().policies;
+
     let mut notes = Vec::new();
     for (file, statements) in wanted {
-        let path = format!("{top}/{file}");
-        let before = Policy::read(&out.join(&path));
-        let mut policy = before.clone().filter(|_| !options.prunes_all()).unwrap_or_default();
-        policy.extend(statements.iter().flat_map(|statements| reached.iter().flat_map(statements)));
+        let (path, before) = (format!("{provider}/{file}"), policies.remove(file));
+        let mut policy = before.clone().filter(|_| !options.is_alone).unwrap_or_default();
+        policy.allow(statements.iter().flat_map(|statements| reached.iter().flat_map(statements)));
+
         if file != OF_COMMAND {
-            policy.add_events(&of_events);
+            // The denials replace earlier ones, because only the current sources start runs.
+            policy.allow_all_of(&of_events);
+            policy.denials.clone_from(&of_events.denials);
         } else if let Some(state) =
             parts[0].settings.state_bucket().filter(|state| state.provider == provider)
         {
-            policy.extend(std::iter::once(reading(&state.region, &state.bucket, SIGNING_SECRET)));
+            policy.allow([reading(&state.region, &state.bucket, SIGNING_SECRET)]);
         }
-        let document = policy.document(version);
 
-        // Terraform reads the policy of a role itself, and that of a key which `deploy` has made.
-        let has_identity = options.managed.as_ref().is_some_and(|managed| managed.identity.is_some());
+        // Terraform reads the policy of a role itself, and that of a key which a release has made.
         let is_applied = file == OF_ROLE || file == OF_FUNCTIONS && has_identity;
         if let Some(change) = before.filter(|_| !is_applied).and_then(|before| policy.change_from(&before)) {
             notes.push(format!("{path} {change}: update the policy of its key before you apply"));
         }
-        if document.to_string().len() > LONGEST {
+        if document(&policy, writer).to_string().len() > LONGEST {
             notes.push(format!(
                 "{path} has over {LONGEST} characters: split its statements into several policies"
             ));
         }
-        files.add(path, super::text(&document));
+        policies.insert(file.to_owned(), policy);
     }
     notes
 }
 
-/// The policy that a role needs because of events, if it needs one. Open runs and queued events may name the uploads of earlier
-/// sections, so it keeps what the roles in the `earlier` modules may read.
-pub(crate) fn of_events(writer: &Writer, parts: &[Part<'_>], earlier: &[Value]) -> Option<Value> {
-    let attached = earlier.iter().filter_map(|module| module.pointer(writer.events.attached_at)?.as_str());
-
-    let mut policy = Policy::default();
-    for before in attached.filter_map(|text| Policy::parse(&from_literal(text))) {
-        for (actions, resources) in before.allowed {
-            policy.allowed.entry(actions).or_default().extend(resources);
-        }
-    }
-    policy.add_events(&writer.events.permissions(parts));
-
-    let is_empty = policy.allowed.is_empty() && policy.denials.is_empty();
-    (!is_empty).then(|| policy.document(writer.key_policies.version))
-}
-
-#[derive(Clone, Default)]
-struct Policy {
-    /// The resources of each list of actions.
-    allowed: BTreeMap<Vec<String>, BTreeSet<String>>,
-    denials: Vec<Value>,
-}
-
-impl Policy {
-    fn read(path: &Path) -> Option<Self> {
-        Policy::parse(&fs::read_to_string(path).ok()?)
-    }
-
-    fn parse(text: &str) -> Option<Self> {
-        let document: Value = serde_json::from_str(text).ok()?;
-        let statements = document["Statement"].as_array()?.iter().cloned();
-        let (denials, allowed): (Vec<_>, Vec<_>) = statements.partition(|one| one["Effect"] == "Deny");
-
-        let statement = |one: &Value| serde_json::from_value(json!([one["Action"], one["Resource"]])).ok();
-        Some(Policy { allowed: allowed.iter().map(statement).collect::<Option<_>>()?, denials })
-    }
-
-    fn extend(&mut self, statements: impl Iterator<Item = Statement>) {
-        for (actions, resources) in statements {
-            self.allowed
-                .entry(actions.iter().map(|&action| action.to_owned()).collect())
-                .or_default()
-                .extend(resources);
-        }
-    }
-
-    /// The denials replace earlier ones, because only the current sources start runs.
-    fn add_events(&mut self, Permissions { readings, denials }: &Permissions) {
-        self.extend(readings.iter().cloned());
-        self.denials.clone_from(denials);
-    }
-
-    /// Why a key with the earlier policy needs this one, if it does.
-    fn change_from(&self, earlier: &Policy) -> Option<&'static str> {
-        let was_allowed = |(actions, resources): (&Vec<String>, &BTreeSet<String>)| {
-            earlier.allowed.get(actions).is_some_and(|others| resources.is_subset(others))
-        };
-
-        if !self.allowed.iter().all(was_allowed) {
-            return Some("allows more than before");
-        }
-        (self.denials != earlier.denials).then_some("guards other sources of events than before")
-    }
-
-    fn document(&self, version: &str) -> Value {
-        let allowed = self.allowed.iter().map(
-            |(actions, resources)| json!({ "Effect": "Allow", "Action": actions, "Resource": resources }),
-        );
-        json!({ "Version": version, "Statement": Vec::from_iter(allowed.chain(self.denials.clone())) })
-    }
+/// A policy in the language of a provider.
+pub(crate) fn document(policy: &Policy, writer: &Writer) -> Value {
+    let allowed = policy.allowed.iter();
+    let allowed = allowed
+        .map(|(actions, resources)| json!({ "Effect": "Allow", "Action": actions, "Resource": resources }));
+    json!({ "Version": writer.key_policies.version, "Statement": Vec::from_iter(allowed.chain(policy.denials.clone())) })
 }

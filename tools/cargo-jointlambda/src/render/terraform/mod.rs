@@ -12,14 +12,19 @@ pub(crate) mod overrides;
 pub(crate) mod root;
 pub(crate) mod yaml;
 
+use std::collections::BTreeSet;
+
 use jointlambda_providers::deployed::{CALLBACKS, EVENTS, KEYS, PUBLIC_URL, SECRET, SWEEPER};
 use serde_json::{Map, Value, json};
 
-use self::{entrance::Entrance, root::Spec};
+use self::root::Spec;
 use crate::{
-    described::Described,
-    platform::Provider,
-    settings::{FILE, Settings},
+    package::{
+        described::{Described, Entrance},
+        platform::Provider,
+        program::Part,
+        settings::{FILE, Settings},
+    },
     trouble::Trouble,
 };
 
@@ -52,6 +57,7 @@ pub(crate) fn shortest<T: serde::Serialize>(longest: usize, policy: impl Fn(Nami
 const ROLE_NAME_BYTES: usize = 64;
 
 /// The place of a module, and facts about it that are not in the description.
+#[derive(Clone, Copy)]
 pub(crate) struct Place<'a> {
     /// The cloud's name in the workflow, and its region.
     pub(crate) cloud: &'a str,
@@ -101,15 +107,16 @@ pub(crate) struct Writer {
 /// The functions that adapt documents for a child module.
 #[derive(Clone, Copy)]
 pub(crate) struct OfChild {
-    pub(crate) top: fn(&mut Value),
+    /// For the top document, whose caller passes the providers of these regions.
+    pub(crate) top: fn(&mut Value, &BTreeSet<String>),
     /// For the module of a deployment's functions, and the arguments of its call.
     pub(crate) functions: fn(&mut Value, &mut Value),
     /// What a role of the caller needs beyond a key for functions.
-    pub(crate) of_role: fn(&key_policies::Reached<'_>) -> Vec<key_policies::Statement>,
+    pub(crate) of_role: fn(&key_policies::Reached<'_>) -> Vec<crate::deployment::Statement>,
 }
 
 /// The file for Serverless Devs.
-pub(crate) const SERVERLESS_DEVS_FILE: &str = "s.yaml";
+const SERVERLESS_DEVS_FILE: &str = "s.yaml";
 
 /// The writer of a provider.
 pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
@@ -155,7 +162,7 @@ pub(crate) fn writer(provider: Provider) -> Result<&'static Writer, Trouble> {
 const UNSIGNED: &str = "not signed with the workflow's secret";
 
 /// The comment that each document begins with.
-fn note() -> String {
+pub(crate) fn note() -> String {
     format!(
         "Written by cargo-jointlambda {}. Changes belong into files of your own beside it.",
         env!("CARGO_PKG_VERSION")
@@ -172,9 +179,12 @@ pub(crate) fn literal(text: &str) -> String {
     text.replace("${", "$${").replace("%{", "%%{")
 }
 
-/// Reverses [`literal`].
-fn from_literal(text: &str) -> String {
-    text.replace("$${", "${").replace("%%{", "%{")
+/// Unwraps the object that `json!({…})` makes.
+pub(crate) fn object(value: Value) -> Map<String, Value> {
+    match value {
+        Value::Object(map) => map,
+        other => unreachable!("not an object: {other}"),
+    }
 }
 
 /// The environment variables of a function. `JOINTLAMBDA_TABLE`, `JOINTLAMBDA_BUCKET` and others are for its
@@ -244,6 +254,13 @@ pub(crate) fn check_environment(
     )))
 }
 
+/// How many bytes of a function's environment the settings take on a cloud.
+pub(crate) fn environment_bytes(Part { described, settings }: Part<'_>, cloud: &str) -> usize {
+    let functions = described.functions_on(cloud).map(|function| function.function.as_str()).chain([SWEEPER]);
+    let bytes = functions.map(|function| environment(settings, cloud, function).to_string().len()).max();
+    bytes.unwrap_or_default() + described.lasting_callbacks.as_ref().map_or(0, |_| PUBLIC_URL_BYTES)
+}
+
 /// The names of all invoked functions on a cloud, for a policy.
 pub(crate) fn names(described: &Described, cloud: &str, naming: Naming) -> Vec<String> {
     let functions = described.functions_on(cloud).map(|function| function.name.as_str());
@@ -289,17 +306,6 @@ fn named(described: &Described, names: Vec<&str>, naming: Naming) -> Vec<String>
     vec![format!("{}*", common.unwrap_or_default())]
 }
 
-/// Keeps the user's own policies of a module as the `earlier` module attached them, if that was by their position.
-/// With new addresses, Terraform could attach a policy first and then detach it.
-pub(crate) fn keep_attachments(module: &mut Value, earlier: &Value) {
-    for kind in ["aws_iam_role_policy_attachment", "alicloud_ram_role_policy_attachment"] {
-        let own = &earlier["resource"][kind]["own"];
-        if own.get("count").is_some() {
-            module["resource"][kind]["own"] = own.clone();
-        }
-    }
-}
-
 /// Makes `plan` fail unless a condition of a resource holds. Otherwise `apply` would fail half way.
 fn require(resource: &mut Value, condition: &str, message: &str) {
     let mut all = resource["lifecycle"]["precondition"].as_array().cloned().unwrap_or_default();
@@ -341,11 +347,11 @@ pub(crate) fn role_name(described: &Described, stage: Option<&str>, region: &str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{described::sample, platform::Provider};
+    use crate::package::{described::sample, platform::Provider};
 
     #[test]
     fn the_words_that_are_counted_are_those_that_are_logged() {
-        let runtime = include_str!("../../../../jointlambda-runtime/src/handler/mod.rs");
+        let runtime = include_str!("../../../../../jointlambda-runtime/src/handler/mod.rs");
         assert!(runtime.contains(UNSIGNED));
     }
 
@@ -360,7 +366,7 @@ mod tests {
         let check = |host: &str| {
             let text =
                 format!("[clouds.US]\ntable = \"tab\"\nbucket = \"b-c\"\nendpoint = \"https://{host}\"\n");
-            let settings = Settings::complete(Some(&text), &described, &[], ("place", None)).unwrap();
+            let settings = Settings::complete(&text, &described, None).unwrap();
             check_environment(&described, &settings, "AWS").map_err(|trouble| trouble.lines())
         };
         assert_eq!(check("example.com"), Ok(()));
@@ -420,7 +426,7 @@ mod tests {
             format!("[clouds.{name}]\ntable = \"{table}\"\nbucket = \"{bucket}-{n}\"\n{alias}")
         };
         let text: String = names.iter().enumerate().map(section).collect();
-        let settings = Settings::complete(Some(&text), &described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete(&text, &described, None).unwrap();
         (described, settings)
     }
 

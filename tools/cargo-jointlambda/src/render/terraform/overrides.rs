@@ -1,48 +1,95 @@
-//! Variables of the root whose value differs between its modules: by region, or by deployment. The modules know nothing of that,
+//! Variables of the root whose value differs between its modules: by region, or by version. The modules know nothing of that,
 //! so it also holds for those that an earlier release has written.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::root::Entry;
+use super::literal;
+use crate::{
+    deployment::{Arguments, Deployment, Form, Functions, Inputs, Module, Status, Version},
+    package::platform::Provider,
+};
+
+/// The variable in which a release passes the environment of each module, by the module's name.
+pub(crate) const ENVIRONMENTS: &str = "environments";
 
 /// The variables that a map by region overrides, each with that map.
 const BY_REGION: [(&str, &str); 2] = [("secret_arn", "secret_arns"), ("secret_key_arn", "secret_key_arns")];
 
-/// Rewrites the calls of all modules. `current` are the deployments that this build has made.
-pub(crate) fn apply(root: &mut Value, current: &[Entry]) {
-    let mut regions = BTreeSet::new();
+/// The lists and the maps on which the code of a version depends. The other variables, such as alarms and who may call a URL,
+/// follow the settings in all versions.
+const KEPT_LISTS: [&str; 2] = ["policies", "policy_arns"];
+const KEPT_MAPS: [&str; 4] = ["image_repositories", "security_group_ids", "subnet_ids", "vpcs"];
 
-    let calls = root["module"].as_object_mut().into_iter().flatten();
-    for (module, call) in calls {
-        let region = region_of(call).to_owned();
-        for (variable, map) in BY_REGION {
-            if let Some(argument) = call.get_mut(variable) {
-                *argument = format!("${{lookup(var.{map}, \"{region}\", var.{variable})}}").into();
-                regions.insert(region.clone());
-            }
-        }
+/// Rewrites the call of a module with functions in a region. The module keeps the `inputs` that its release gave it.
+pub(crate) fn apply(
+    call: &mut Arguments,
+    module: &Module,
+    region: &str,
+    inputs: &Inputs,
+    deployment: &Deployment,
+    provider: Provider,
+) {
+    let (own, of_root) = (&inputs.variables, &deployment.roots[&provider].inputs.variables);
+    let differs = |name: &str| own.get(name) != of_root.get(name);
+    let mut set = |name: &str, value: Value| _ = call.get_mut(name).map(|argument| *argument = value);
 
-        if let Some(argument) = call.get_mut("alarm_arns") {
-            *argument = format!("${{{}}}", alarm_targets_in(&region)).into();
-        }
-
-        // That image has the newest binary, which cannot continue the runs of another deployment.
-        let deployment = module.strip_prefix("functions-").and_then(|rest| rest.split('-').next());
-        if let Some((deployment, argument)) = deployment.zip(call.get_mut("gpu_image")) {
-            let is_current = current.iter().any(|entry| entry.short() == deployment);
-            let default = if is_current { "var.gpu_image" } else { "\"\"" };
-            *argument = format!("${{lookup(var.gpu_images, \"{deployment}\", {default})}}").into();
+    for (variable, map) in BY_REGION {
+        if differs(variable) || differs(map) {
+            let kept = own.get(map).and_then(|map| map.get(region)).or(own.get(variable));
+            set(variable, kept.map_or("".into(), as_literal));
+        } else {
+            set(variable, format!("${{lookup(var.{map}, \"{region}\", var.{variable})}}").into());
         }
     }
 
+    let kept =
+        KEPT_LISTS.map(|name| (name, json!([]))).into_iter().chain(KEPT_MAPS.map(|name| (name, json!({}))));
+    for (name, default) in kept.filter(|(name, _)| differs(name)) {
+        set(name, own.get(name).map_or(default, as_literal));
+    }
+
+    set("alarm_arns", format!("${{{}}}", alarm_targets_in(region)).into());
+    if deployment.form == Form::Managed {
+        set("environment", format!("${{lookup(var.{ENVIRONMENTS}, \"{module}\", var.environment)}}").into());
+    }
+}
+
+/// The image in `gpu_image` has the newest binary, which cannot continue the runs of another version.
+pub(crate) fn choose_gpu_image(call: &mut Arguments, version: &Version, functions: &Functions, form: Form) {
+    let default = match (form, version.status) {
+        (Form::Managed, _) => {
+            functions.inputs.variables.get("gpu_image").map_or("".into(), as_literal).to_string()
+        }
+        (_, Status::Current) => "var.gpu_image".to_owned(),
+        _ => "\"\"".to_owned(),
+    };
+
+    if let Some(argument) = call.get_mut("gpu_image") {
+        *argument = format!("${{lookup(var.gpu_images, \"{}\", {default})}}", version.short()).into();
+    }
+}
+
+/// Adds what the root must declare for the rewritten calls.
+pub(crate) fn declare(root: &mut Value, deployment: &Deployment, provider: Provider) {
+    if deployment.form == Form::Managed {
+        root["variable"][ENVIRONMENTS] =
+            json!({ "type": "map(map(string))", "default": {}, "sensitive": true });
+    }
+
     // A region that is left out would have no secret, or no alarms, and nothing would say so.
+    let regions = deployment.functions_on(provider).map(|(_, functions)| functions.region.as_str()).collect();
     let has_secret = |region: &str| format!("contains(keys(var.secret_arns), \"{region}\")");
     require_in_each(root, "secret_arns", &regions, has_secret);
 
     let has_target = |region: &str| format!("length({}) > 0", alarm_targets_in(region));
     require_in_each(root, "alarm_arns", &regions, has_target);
+}
+
+/// A value from the settings, in which no text is taken for an expression.
+fn as_literal(value: &Value) -> Value {
+    serde_json::from_str(&literal(&value.to_string())).expect("only texts have `$` and `%`")
 }
 
 /// The targets that an alarm in a region can have. CloudWatch refuses those of another region
@@ -55,10 +102,10 @@ fn alarm_targets_in(region: &str) -> String {
 fn require_in_each(
     root: &mut Value,
     name: &str,
-    regions: &BTreeSet<String>,
+    regions: &BTreeSet<&str>,
     condition: impl Fn(&str) -> String,
 ) {
-    let Some(variable) = root["variable"].get_mut(name) else { return };
+    let Some(variable) = root["variable"].get_mut(name).filter(|_| !regions.is_empty()) else { return };
 
     let validations = regions.iter().map(|region| {
         json!({
@@ -67,9 +114,4 @@ fn require_in_each(
         })
     });
     variable["validation"] = validations.collect();
-}
-
-fn region_of(call: &Value) -> &str {
-    let provider = call["providers"].as_object().and_then(|providers| providers.values().next()?.as_str());
-    provider.and_then(|provider| provider.split_once('.')).map_or("", |(_, region)| region)
 }

@@ -1,15 +1,18 @@
 //! The root module for a provider. It has a provider block for each region, a module for each store, and a
-//! module for the functions of each deployment.
+//! module for the functions of each version.
 //!
 //! Everything is named after its region, not after the cloud in the workflow. So renaming a cloud moves
 //! nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::{deployments::is_one_store, described::short, settings::HomeTable};
+use super::{entrance::PUBLIC_URLS, object};
+use crate::{
+    deployment::{Arguments, EntryPoint, Functions, Module, Store, Version},
+    package::described::Entrance,
+};
 
 /// The versions of Terraform that the documents are written for.
 const TERRAFORM: &str = ">= 1.5.0";
@@ -35,86 +38,10 @@ pub(crate) struct Spec {
     pub(crate) store_outputs: &'static [[&'static str; 3]],
 }
 
-/// The facts that the root needs about one deployment. They are kept beside the deployment's own module, so
-/// that a later root can read them.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Entry {
-    /// The deployment's id in full. `None` if its functions are named after the definition alone, as in early
-    /// versions.
-    #[serde(default)]
-    pub(crate) deployment: Option<String>,
-    /// The definition's hash in full.
-    pub(crate) definition: String,
-    /// The table with its run rows. `None` if an early version built the deployment.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) home: Option<HomeTable>,
-    /// In an application: the table with the run rows of each workflow that it serves.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) homes: BTreeMap<String, HomeTable>,
-    /// Its workflows that have a schedule.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) scheduled: Vec<String>,
-    /// The calls of its modules, by region.
-    pub(crate) regions: BTreeMap<String, Region>,
-    /// The function for signals whose URL it hands out, if that is in this root.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) signals: Option<Signals>,
-}
-
-/// The function that accepts the signals of all versions of a workflow.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Signals {
-    pub(crate) workflow: String,
-    /// The name of its module.
-    pub(crate) module: String,
-}
-
-/// The module calls of a deployment in one region.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Region {
-    /// The name of the cloud in the workflow.
-    pub(crate) cloud: String,
-    pub(crate) store: Map<String, Value>,
-    /// The module of the store. `None` if it has the default name for the region.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) store_module: Option<String>,
-    pub(crate) functions: Map<String, Value>,
-    /// Whether the deployment has a URL for signals of its own in this region, as those of earlier releases do.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_callbacks: bool,
-}
-
-impl Entry {
-    /// The table where it keeps the runs of a workflow. Outside an application, the workflow is not recorded:
-    /// then a table that is still `in_use` is that of the workflow which has joined.
-    pub(crate) fn home_of(mut self, workflow: &str, in_use: &[HomeTable]) -> Option<HomeTable> {
-        if self.homes.is_empty() {
-            self.home.filter(|home| !in_use.contains(home))
-        } else {
-            self.homes.remove(workflow)
-        }
-    }
-
-    pub(crate) fn has_own_url(&self) -> bool {
-        self.regions.values().any(|region| region.has_callbacks)
-    }
-
-    /// The id in the names of its functions, in full.
-    pub(crate) fn id(&self) -> &str {
-        self.deployment.as_deref().unwrap_or(&self.definition)
-    }
-
-    /// The id, shortened as in names.
-    pub(crate) fn short(&self) -> &str {
-        short(self.id())
-    }
-}
-
-impl Region {
-    /// The module of the store in `region`.
-    pub(crate) fn store_module(&self, region: &str) -> String {
-        self.store_module.clone().unwrap_or_else(|| format!("store-{region}"))
-    }
+/// A root to which the calls of modules are being added.
+pub(crate) struct Root {
+    spec: &'static Spec,
+    document: Value,
 }
 
 impl Spec {
@@ -132,7 +59,7 @@ impl Spec {
         self.call("./store", region, self.store_variables, arguments)
     }
 
-    /// The call of a deployment's functions in `region`.
+    /// The call of a version's functions in `region`.
     pub(crate) fn call_functions(&self, source: &str, region: &str, arguments: Value) -> Map<String, Value> {
         self.call(source, region, self.function_variables, arguments)
     }
@@ -189,151 +116,119 @@ impl Spec {
         variables.extend(object((self.variables)()));
         variables
     }
+}
 
-    /// The root for all `entries` and for what is `left` of earlier ones. If two entries set different
-    /// arguments for the same store, the last one counts. For numbers, such as the retention, the larger one
-    /// counts, because the store has runs of both.
-    pub(crate) fn root(&self, workflow: &str, entries: &[Entry], left: Left) -> Value {
-        let (mut regions, mut stores) = (left.regions, BTreeMap::new());
-        let mut modules = Map::new();
-        let (mut functions, mut roles, mut policies) = (Map::new(), Map::new(), Map::new());
-        let (mut callbacks, mut commands) = (Map::new(), Map::new());
-        for entry in entries {
-            let deployment = entry.short();
-            let (mut names, mut own_roles, mut own_policies) = (Map::new(), Map::new(), Map::new());
-            let mut own_commands = Map::new();
-            for (region, calls) in &entry.regions {
-                let module = format!("functions-{deployment}-{region}");
-                names.insert(region.clone(), format!("${{module.{module}.functions}}").into());
-                // The module of an earlier deployment may lack this output.
-                let told = |output: &str| format!("${{try(module.{module}.{output}, null)}}");
-                if calls.has_callbacks {
-                    callbacks.insert(deployment.to_owned(), format!("${{module.{module}.callbacks}}").into());
-                }
-                own_roles.insert(region.clone(), told("role").into());
-                own_policies.insert(region.clone(), told("policy").into());
-                own_commands.insert(region.clone(), told("command_policy").into());
-                modules.insert(module, Value::Object(calls.functions.clone()));
-                add_to_store(stores.entry(calls.store_module(region)).or_default(), &calls.store);
-                regions.insert(region.clone());
-            }
-            if let Some(Signals { module, .. }) = &entry.signals {
-                callbacks.entry(deployment).or_insert(format!("${{module.{module}.url}}").into());
-            }
-            functions.insert(deployment.to_owned(), Value::Object(names));
-            roles.insert(deployment.to_owned(), Value::Object(own_roles));
-            policies.insert(deployment.to_owned(), Value::Object(own_policies));
-            commands.insert(deployment.to_owned(), Value::Object(own_commands));
-        }
-        for (module, mut call) in left.stores {
-            // A run that has moved keeps the deadline of a deployment that is pruned.
-            let Some(wanted) = stores.get_mut(&module) else {
-                stores.insert(module, call);
-                continue;
-            };
-            call.retain(|key, value| value.is_u64() && wanted.contains_key(key));
-            add_to_store(wanted, &call);
-        }
-        // The store's module is always the newest version. It may require variables that an earlier call does
-        // not pass.
-        for call in stores.values_mut() {
-            let provider = call.get("providers").and_then(|providers| providers[self.name].as_str());
-            let region =
-                provider.and_then(|provider| provider.split_once('.')).map(|(_, region)| region.into());
-            call.insert("region".into(), region.unwrap_or_default());
-            for name in self.store_variables {
-                call.entry(*name).or_insert_with(|| format!("${{var.{name}}}").into());
-            }
-        }
+impl Root {
+    /// A root without modules, for the workflow or the application with this name.
+    pub(crate) fn new(spec: &'static Spec, name: &str, regions: &BTreeSet<String>) -> Self {
         let providers = regions.iter().map(|region| {
-            let mut provider = object((self.provider)(workflow));
-            provider.insert("alias".into(), region.as_str().into());
-            provider.insert("region".into(), region.as_str().into());
-            Value::Object(provider)
+            let mut provider = (spec.provider)(name);
+            provider["alias"] = region.as_str().into();
+            provider["region"] = region.as_str().into();
+            provider
         });
-        let of_stores = |output: &str| {
-            let values = stores.keys().map(|module: &String| {
-                let name = module.trim_start_matches("store-");
-                (name.to_owned(), format!("${{module.{module}.{output}}}").into())
-            });
-            values.collect::<Map<String, Value>>()
-        };
-        let (tables, buckets) = (of_stores("table"), of_stores("bucket"));
-        let more = self.store_outputs.iter();
-        let more: Vec<_> =
-            more.map(|[name, of, description]| (*name, output(description, of_stores(of)))).collect();
-        modules.extend(stores.into_iter().map(|(module, call)| (module, Value::Object(call))));
-        let mut root = json!({
+        let output = |description: &str| json!({ "description": description, "value": {} });
+
+        let mut document = json!({
             "//": super::note(),
             "terraform": {
                 "required_version": TERRAFORM,
-                "required_providers": { self.name: { "source": self.source, "version": self.version } },
+                "required_providers": { spec.name: { "source": spec.source, "version": spec.version } },
             },
-            "provider": { self.name: providers.collect::<Vec<_>>() },
-            "variable": self.all_variables(),
-            "module": modules,
+            "provider": { spec.name: Vec::from_iter(providers) },
+            "variable": spec.all_variables(),
             "output": {
-                "command_policies": output("What the command needs for one deployment, by region. command-policy.json is for all.", commands),
-                "functions": output("The names of the functions, by deployment, region and function.", functions),
-                "policies": output(
-                    "What the functions may do, by deployment and region. Give their keys key-policy.json instead.",
-                    policies,
-                ),
-                "roles": output("The roles of the functions, by deployment and region.", roles),
-                "tables": output("The tables, by store: the region, and what tells two of it apart.", tables),
-                "buckets": output("The buckets, by store.", buckets),
+                "command_policies": output("What the command needs for one deployment, by region. command-policy.json is for all."),
+                "functions": output("The names of the functions, by deployment, region and function."),
+                "policies": output("What the functions may do, by deployment and region. Give their keys key-policy.json instead."),
+                "roles": output("The roles of the functions, by deployment and region."),
+                "tables": output("The tables, by store: the region, and what tells two of it apart."),
+                "buckets": output("The buckets, by store."),
             },
         });
-        for (name, output) in more {
-            root["output"][name] = output;
+        for [name, _, description] in spec.store_outputs {
+            document["output"][name] = output(description);
         }
-        if !callbacks.is_empty() {
-            let description =
-                "The URLs that accept signals from anyone with a ticket, by deployment: POST /TICKET.";
-            root["output"]["callbacks"] = output(description, callbacks);
-        }
-        root
-    }
-}
-
-/// The parts of an earlier root that no deployment needs any more. They must stay in the root for a while.
-/// Terraform needs the provider of a region to remove things there, and a store's data is removed only on
-/// request.
-#[derive(Debug, Default)]
-pub(crate) struct Left {
-    regions: BTreeSet<String>,
-    /// Calls of modules, by the modules' names.
-    stores: BTreeMap<String, Map<String, Value>>,
-}
-
-impl Left {
-    /// Reads the provider regions of an earlier root. If `stores` is set, also reads the calls of its stores,
-    /// which then stay.
-    pub(crate) fn of(root: &Value, provider: &str, stores: bool) -> Self {
-        let regions = regions_of(root, provider);
-        let modules = root["module"].as_object().into_iter().flatten().filter(|_| stores);
-        let calls = modules.filter(|(name, _)| name.starts_with("store-"));
-        let stores =
-            calls.filter_map(|(name, call)| Some((name.clone(), call.as_object()?.clone()))).collect();
-        Left { regions, stores }
+        Root { spec, document }
     }
 
-    /// The module for a store that should be named `module`. If that name belongs to another store, returns
-    /// the module that already has this store, or else `another` name.
-    pub(crate) fn store_module(
-        &self,
-        module: String,
-        call: &Map<String, Value>,
-        another: impl FnOnce() -> String,
-    ) -> String {
-        let is_there = |there: &&Map<String, Value>| is_one_store(there, call);
-        match self.stores.get(&module) {
-            Some(there) if !is_there(&there) => {
-                let same = self.stores.iter().find(|(_, there)| is_there(there));
-                same.map_or_else(another, |(module, _)| module.clone())
+    pub(crate) fn call_store(&mut self, module: &Module, store: &Store) {
+        let Module::Store(name) = module else { unreachable!("{module} is no store") };
+        let mut call = self.spec.call_store(&store.region, store.arguments.clone().into());
+        call.insert("region".into(), store.region.as_str().into());
+        self.document["module"][module.to_string()] = call.into();
+
+        let more = self.spec.store_outputs.iter().map(|[output, of_module, _]| (*output, *of_module));
+        for (output, of_module) in [("tables", "table"), ("buckets", "bucket")].into_iter().chain(more) {
+            self.document["output"][output]["value"][name] =
+                format!("${{module.{module}.{of_module}}}").into();
+        }
+    }
+
+    pub(crate) fn call_functions(&mut self, version: &Version, functions: &Functions, call: Arguments) {
+        let (module, short, region) = (version.module(functions), version.short(), &functions.region);
+        self.document["module"][module.to_string()] = call.into();
+
+        let outputs = &mut self.document["output"];
+        outputs["functions"]["value"][short][region] = format!("${{module.{module}.functions}}").into();
+        // The module of an earlier version may lack these outputs.
+        for (output, of_module) in
+            [("roles", "role"), ("policies", "policy"), ("command_policies", "command_policy")]
+        {
+            outputs[output]["value"][short][region] =
+                format!("${{try(module.{module}.{of_module}, null)}}").into();
+        }
+
+        let own_url = functions.has_own_url.then(|| format!("${{module.{module}.callbacks}}"));
+        if let Some(url) =
+            own_url.or(functions.signals.as_ref().map(|signals| format!("${{module.{signals}.url}}")))
+        {
+            let urls = &mut outputs["callbacks"];
+            urls["description"] =
+                "The URLs that accept signals from anyone with a ticket, by deployment: POST /TICKET.".into();
+            if functions.has_own_url || urls["value"].get(short).is_none() {
+                urls["value"][short] = url.into();
             }
-            _ => module,
         }
+    }
+
+    /// `functions` is the module on which the entry point starts runs.
+    pub(crate) fn call_entry_point(
+        &mut self,
+        module: &Module,
+        entry_point: &EntryPoint,
+        mut call: Arguments,
+        functions: Option<&Module>,
+    ) {
+        let kind = module.entrance().expect("it is an entry point");
+        // The function for signals cannot wait for the functions, because those need its URL.
+        if let Some(functions) = functions.filter(|_| kind != Entrance::Signals) {
+            call.insert("depends_on".into(), json!([functions.address()]));
+        }
+        self.document["module"][module.to_string()] = call.into();
+
+        let (output, of_module, description) = match kind {
+            Entrance::Http => ("http", "url", "The URLs of the HTTP API, by workflow."),
+            Entrance::Events => {
+                ("events", "arn", "The ARNs of the functions that start runs from events, by workflow.")
+            }
+            Entrance::Signals => (
+                PUBLIC_URLS,
+                "url",
+                "The URLs that accept signals from anyone with a ticket, by workflow: POST /TICKET.",
+            ),
+        };
+        let outputs = &mut self.document["output"];
+        outputs[output]["description"] = description.into();
+        outputs[output]["value"][&entry_point.workflow] = format!("${{module.{module}.{of_module}}}").into();
+
+        let roles = &mut outputs["entry_roles"];
+        roles["description"] = "The roles of the functions for HTTP, events and signals, by module.".into();
+        roles["value"][module.to_string()] = format!("${{module.{module}.role}}").into();
+    }
+
+    pub(crate) fn finish(self) -> Value {
+        self.document
     }
 }
 
@@ -344,134 +239,7 @@ pub(crate) fn hide_policies(root: &mut Value) {
     }
 }
 
-/// The regions for which a root has a provider, or for which a child module takes one.
-pub(crate) fn regions_of(document: &Value, provider: &str) -> BTreeSet<String> {
-    let own = document["provider"][provider].as_array().into_iter().flatten();
-    let own = own.filter_map(|one| one["alias"].as_str());
-
-    let taken = document["terraform"]["required_providers"][provider]["configuration_aliases"].as_array();
-    let taken = taken.into_iter().flatten().filter_map(|alias| Some(alias.as_str()?.split_once('.')?.1));
-    own.chain(taken).map(str::to_owned).collect()
-}
-
-/// Merges the arguments of a later deployment into the call of a store.
-pub(crate) fn add_to_store(store: &mut Map<String, Value>, call: &Map<String, Value>) {
-    for (key, value) in call {
-        let is_lower = match (store.get(key).and_then(Value::as_u64), value.as_u64()) {
-            (Some(there), Some(value)) => value < there,
-            _ => false,
-        };
-        if !is_lower {
-            store.insert(key.clone(), value.clone());
-        }
-    }
-}
-
 /// One output of all stores, as a list. `modules` are the stores' modules.
 pub(crate) fn of_stores<'a>(modules: impl Iterator<Item = &'a str>, output: &str) -> Vec<String> {
     modules.map(|module| format!("${{module.{module}.{output}}}")).collect()
-}
-
-fn output(description: &str, value: Map<String, Value>) -> Value {
-    json!({ "description": description, "value": value })
-}
-
-/// Unwraps the object that `json!({…})` makes.
-fn object(value: Value) -> Map<String, Value> {
-    match value {
-        Value::Object(map) => map,
-        other => unreachable!("not an object: {other}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::terraform::aws;
-
-    fn entry(deployment: &str, regions: &[&str], table: &str) -> Entry {
-        let calls = |region: &&str| {
-            let region_calls = Region {
-                cloud: "AWS".into(),
-                store: aws::ROOT.call_store(region, json!({ "table": table, "object_days": table.len() })),
-                store_module: None,
-                functions: aws::ROOT.call_functions(
-                    "./x",
-                    region,
-                    json!({ "a": of_stores(regions.iter().copied(), "table_arn") }),
-                ),
-                has_callbacks: false,
-            };
-            ((*region).to_owned(), region_calls)
-        };
-        Entry {
-            deployment: Some(deployment.into()),
-            definition: "9999999900000000".into(),
-            home: None,
-            homes: Default::default(),
-            scheduled: Vec::new(),
-            regions: regions.iter().map(calls).collect(),
-            signals: None,
-        }
-    }
-
-    #[test]
-    fn every_deployment_keeps_its_functions_and_regions() {
-        let old = entry("1111111100000000", &["us-east-1", "eu-west-1"], "old");
-        let new = entry("2222222200000000", &["us-east-1"], "new");
-        let root = aws::ROOT.root("w", &[old, new], Left::default());
-        let modules: Vec<_> = root["module"].as_object().unwrap().keys().map(String::as_str).collect();
-        let expected = [
-            "functions-11111111-eu-west-1",
-            "functions-11111111-us-east-1",
-            "functions-22222222-us-east-1",
-            "store-eu-west-1",
-            "store-us-east-1",
-        ];
-        assert_eq!(modules, expected);
-        assert_eq!(root["module"]["store-us-east-1"]["table"], "new");
-        assert_eq!(root["module"]["store-eu-west-1"]["table"], "old");
-        assert_eq!(root["output"]["tables"]["value"]["eu-west-1"], "${module.store-eu-west-1.table}");
-        let arn = "${module.store-eu-west-1.table_arn}";
-        assert_eq!(root["output"]["table_arns"]["value"]["eu-west-1"], arn);
-        let aliases: Vec<_> =
-            root["provider"]["aws"].as_array().unwrap().iter().map(|p| &p["alias"]).collect();
-        assert_eq!(aliases, ["eu-west-1", "us-east-1"]);
-        let tables = &root["module"]["functions-11111111-eu-west-1"]["a"];
-        assert_eq!(tables.as_array().unwrap().len(), 2);
-    }
-
-    #[test]
-    fn what_is_left_in_a_region_can_still_be_removed() {
-        let old = entry("1111111100000000", &["us-east-1", "eu-west-1"], "old");
-        let new = entry("2222222200000000", &["us-east-1"], "old");
-        let before = aws::ROOT.root("w", &[old], Left::default());
-        for stores in [true, false] {
-            let left = Left::of(&before, "aws", stores);
-            let root = aws::ROOT.root("w", std::slice::from_ref(&new), left);
-            assert_eq!(root["provider"], before["provider"], "its region keeps its provider");
-            assert_eq!(root["module"].get("store-eu-west-1").is_some(), stores);
-            assert!(root["module"].get("functions-11111111-eu-west-1").is_none());
-        }
-    }
-
-    #[test]
-    fn what_is_stored_stays_as_long_as_any_deployment_needs_it() {
-        let days = |first: &str, last: &str| {
-            let [first, last] = [first, last].map(|table| entry("1111111100000000", &["us-east-1"], table));
-            aws::ROOT.root("w", &[first, last], Left::default())["module"]["store-us-east-1"]["object_days"]
-                .clone()
-        };
-        assert_eq!([days("four", "fifth"), days("fifth", "four")], [5, 5]);
-    }
-
-    #[test]
-    fn an_entry_is_what_it_was_when_it_is_read_again() {
-        let entry = entry("1111111100000000", &["us-east-1"], "t");
-        let text = serde_json::to_string(&entry).unwrap();
-        assert_eq!(serde_json::from_str::<Entry>(&text).unwrap(), entry);
-        // An entry from the time when functions were named after their definition.
-        let old = text.replace(r#""deployment":"1111111100000000","#, "");
-        assert_eq!(serde_json::from_str::<Entry>(&old).unwrap().short(), "99999999");
-    }
 }

@@ -9,7 +9,7 @@
 use jointlambda_providers::deployed::{COULD_NOT_START, NO_RUN_STARTED, RUN_FAILED, STORE_AVOIDED, SWEEPER};
 use serde_json::{Map, Value, json};
 
-use crate::{described::Function, terraform::UNSIGNED};
+use crate::{package::described::Function, render::terraform::UNSIGNED};
 
 /// How many minutes in a row must have too many invocations. Cloud Monitor counts each minute separately.
 const MINUTES: u32 = 5;

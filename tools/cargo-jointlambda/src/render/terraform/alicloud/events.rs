@@ -14,10 +14,12 @@ use super::{
     functions::{ROTATE, configured, entrance, trust},
 };
 use crate::{
-    described::{Described, OwnFunction},
-    package::sha256,
-    settings::Settings,
-    terraform::{
+    digits::sha256,
+    package::{
+        described::{Described, OwnFunction},
+        settings::Settings,
+    },
+    render::terraform::{
         Place,
         events::{OfEvents, name_beside},
         key_policies::Statement,
@@ -25,14 +27,8 @@ use crate::{
     },
 };
 
-pub(crate) const OF_EVENTS: OfEvents = OfEvents {
-    resources,
-    variables: &["log_action_policy"],
-    reading,
-    denial,
-    attach,
-    attached_at: "/resource/alicloud_ram_policy/events/policy_document",
-};
+pub(crate) const OF_EVENTS: OfEvents =
+    OfEvents { resources, variables: &["log_action_policy"], reading, denial, attach };
 
 /// How often a failed invocation is repeated: the most that the platform allows, because the queue does not take the largest ones.
 const REDELIVERIES: u32 = 8;

@@ -11,9 +11,11 @@ use super::{
     timer,
 };
 use crate::{
-    described::{Described, Function},
-    settings::Settings,
-    terraform::{
+    package::{
+        described::{Described, Function},
+        settings::Settings,
+    },
+    render::terraform::{
         Naming, Place, entrance, environment, literal, replace_with, require, require_image, require_vpc,
         role_name,
     },
@@ -60,7 +62,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         described.functions_on(place.cloud).filter(|function| function.image || function.gpu_gb > 0);
 
     let mut module = json!({
-        "//": crate::terraform::note(),
+        "//": crate::render::terraform::note(),
         "terraform": { "required_providers": { "alicloud": { "source": super::ROOT.source } } },
         "variable": {
             "alarm_contact_groups": { "type": "list(string)", "description": "The contact groups that alarms notify." },
@@ -111,10 +113,6 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         },
     });
     add_role(&mut module, &role, &policy(described, settings));
-
-    if described.callbacks_on(place.cloud).is_some() {
-        module["output"]["callbacks"]["value"] = add_url(&mut module, CALLBACKS, "callbacks", &address());
-    }
     module
 }
 
@@ -403,10 +401,10 @@ fn attached(policy: &str, variable: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{described::sample, platform::Provider};
+    use crate::package::{described::sample, platform::Provider};
 
     fn module_of(described: &Described) -> Value {
-        let settings = Settings::complete(None, described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete("", described, None).unwrap();
         let place = Place {
             cloud: "ALI",
             region: "cn-hongkong",

@@ -7,9 +7,8 @@ use super::{
     store::{LOG_STORE, index_of, table_of},
 };
 use crate::{
-    described::Described,
-    settings::Settings,
-    terraform::{
+    package::{described::Described, settings::Settings},
+    render::terraform::{
         Naming, invoked_names,
         key_policies::{Language, Reached, Statement, generations},
         literal, shortest,

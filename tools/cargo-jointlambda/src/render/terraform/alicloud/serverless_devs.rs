@@ -9,9 +9,11 @@ use super::{
     address, cpu, deployed, has_destination, store::LOG_STORE, timer,
 };
 use crate::{
-    described::{Described, Function},
-    settings::Settings,
-    terraform::{Place, environment, yaml},
+    package::{
+        described::{Described, Function},
+        settings::Settings,
+    },
+    render::terraform::{Place, environment, yaml},
 };
 
 /// The document, as text.
@@ -45,7 +47,7 @@ pub(crate) fn document(described: &Described, settings: &Settings, place: &Place
          # Logs go to `{LOG_STORE}` of the project that Terraform makes, or that JOINTLAMBDA_LOG_PROJECT names.\n\
          # JOINTLAMBDA_SECRET may be the ARN of a secret of KMS, with a JSON object of more variables, which the role may read.\n\
          # If you raise an `instanceConcurrency`, set {AT_ONCE} of the sweeper to the same number.\n",
-        crate::terraform::note()
+        crate::render::terraform::note()
     );
     head + &yaml::text(&document)
 }

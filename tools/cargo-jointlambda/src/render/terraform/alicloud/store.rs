@@ -4,12 +4,12 @@
 pub(super) use jointlambda_providers::deployed::LOG_STORE;
 use jointlambda_providers::{
     bounds::FOR_EVER,
-    deployed::{INDEX_KEYS, INDEX_SUFFIX, ROW_KEY},
+    deployed::{EXPIRING_PREFIXES, INDEX_KEYS, INDEX_SUFFIX, ROW_KEY},
 };
 use serde_json::{Map, Value, json};
 
-use super::{ZIP_PREFIX, alarms};
-use crate::{described::Described, settings::Settings};
+use super::alarms;
+use crate::package::{described::Described, settings::Settings};
 
 const DAY_S: u64 = 24 * 3600;
 /// The expression for the bucket's KMS key. Without a key, OSS uses its own.
@@ -74,7 +74,7 @@ pub(crate) fn module() -> Value {
     let [part, time] = INDEX_KEYS;
     let index_keys = [(part, "String"), (time, "Integer"), (ROW_KEY, "String")];
     json!({
-        "//": crate::terraform::note(),
+        "//": crate::render::terraform::note(),
         "terraform": { "required_providers": { "alicloud": { "source": super::ROOT.source } } },
         "variable": {
             "region": { "type": "string", "description": "The region of the store." },
@@ -115,15 +115,7 @@ pub(crate) fn module() -> Value {
                 "objects": {
                     "bucket": "${var.bucket}",
                     "force_destroy": "${!var.keep_data}",
-                    "lifecycle_rule": [{
-                        "id": "expire",
-                        "enabled": true,
-                        "prefix": "",
-                        // Terraform would upload an expired zip again, so plans would never be empty. Source:
-                        // `lifecycle_rule` on the page `oss_bucket` of Terraform's provider.
-                        "filter": [{ "not": [{ "prefix": ZIP_PREFIX }] }],
-                        "expiration": [{ "days": "${var.object_days}" }],
-                    }],
+                    "lifecycle_rule": EXPIRING_PREFIXES.map(lifecycle_rule),
                     "server_side_encryption_rule": [{
                         "sse_algorithm": format!("${{{KMS_KEY} == null ? \"AES256\" : \"KMS\"}}"),
                         "kms_master_key_id": format!("${{{KMS_KEY}}}"),
@@ -160,5 +152,16 @@ pub(crate) fn module() -> Value {
                 "depends_on": ["alicloud_ots_table.rows", "alicloud_ots_table.runs", "alicloud_log_store_index.logs"],
             },
         },
+    })
+}
+
+/// The rule for one prefix that expires. Bad events have none, and neither have the zips, which Terraform would upload again. OSS
+/// refuses such rules if their prefixes overlap. Source: <https://help.aliyun.com/en/oss/user-guide/0014-00000084>.
+fn lifecycle_rule(prefix: &str) -> Value {
+    json!({
+        "id": format!("expire-{}", prefix.trim_end_matches('/')),
+        "enabled": true,
+        "prefix": prefix,
+        "expiration": [{ "days": "${var.object_days}" }],
     })
 }

@@ -6,7 +6,7 @@ use jointlambda_providers::deployed::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::{described::Function, terraform::UNSIGNED};
+use crate::{package::described::Function, render::terraform::UNSIGNED};
 
 /// Creates alarms only if a variable names somebody to notify.
 const HAS_ALARMS: &str = "${length(var.alarm_arns) > 0 ? 1 : 0}";

@@ -2,26 +2,26 @@
 //!
 //! A root has neither, because a `count` would move its roles to other addresses.
 
-use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
-use crate::terraform::root::regions_of;
+use serde_json::{Value, json};
 
 const HAS_OWN_ROLE: &str = "var.role == null";
 
 /// Adapts the top document, which has no providers any more.
-pub(crate) fn adapt_top(module: &mut Value) {
+pub(crate) fn adapt_top(module: &mut Value, regions: &BTreeSet<String>) {
     let variables = module["variable"].as_object_mut().expect("it has variables");
     // Only a provider has default tags.
     variables.remove("tags");
     variables.insert("role".into(), variable());
 
     // Policies and settings name the region, so with another one no function would find its table.
-    for region in regions_of(module, super::ROOT.name) {
+    for region in regions {
         let check = json!({
             "condition": format!("${{strcontains(self.endpoint, \".{region}.\")}}"),
             "error_message": format!("The provider `aws.{region}` has another region: pass one for {region}."),
         });
-        module["data"]["aws_region"][&region] =
+        module["data"]["aws_region"][region] =
             json!({ "provider": format!("aws.{region}"), "lifecycle": { "postcondition": [check] } });
     }
 }

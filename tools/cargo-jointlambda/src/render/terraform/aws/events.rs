@@ -12,9 +12,11 @@ use super::{
     functions::{Deployed, configured, entrance},
 };
 use crate::{
-    described::{Described, OwnFunction},
-    settings::Settings,
-    terraform::{
+    package::{
+        described::{Described, OwnFunction},
+        settings::Settings,
+    },
+    render::terraform::{
         Place,
         events::{OfEvents, name_beside},
         key_policies::Statement,
@@ -28,7 +30,6 @@ pub(crate) const OF_EVENTS: OfEvents = OfEvents {
     reading,
     denial,
     attach,
-    attached_at: "/resource/aws_iam_role_policy/events/policy",
 };
 
 const QUEUE: &str = "${aws_sqs_queue.events.arn}";

@@ -14,13 +14,15 @@ use serde_json::{Map, Value, json};
 
 use super::{alarms, policy, waits};
 use crate::{
-    described::{Described, OwnFunction},
-    package::ENTRY,
-    settings::Settings,
-    terraform::{
+    package::{
+        described::{Described, OwnFunction},
+        settings::Settings,
+    },
+    render::terraform::{
         Naming, Place, entrance, environment, literal, replace_with, require_image, require_vpc, role_name,
         root::of_stores,
     },
+    render::zip::ENTRY,
 };
 
 /// How often an event is delivered again after a failure, and how old it may get.
@@ -69,9 +71,6 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
         }
     }
     functions.add(described, settings, place, &Deployed::own("sweeper", &described.sweeper));
-    if let Some(callbacks) = described.callbacks_on(place.cloud) {
-        functions.add(described, settings, place, &Deployed::own(CALLBACKS, callbacks));
-    }
     let stage = settings.cloud(place.cloud).stage.as_deref();
     let name = role_name(described, stage, place.region);
     let mut permission = json!({
@@ -88,7 +87,7 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
 
     let images = Vec::from_iter(described.functions_on(place.cloud).filter(|function| function.image));
     let mut module = json!({
-        "//": crate::terraform::note(),
+        "//": crate::render::terraform::note(),
         "terraform": { "required_providers": { "aws": { "source": super::ROOT.source } } },
         "variable": {
             "alarm_arns": { "type": "list(string)", "description": "The targets of alarms." },
@@ -158,10 +157,6 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
     );
     if described.delays_events_on(place.cloud) {
         waits::add_queue(&mut module, &described.sweeper, &sweeper_arn);
-    }
-    if described.callbacks_on(place.cloud).is_some() {
-        module["output"]["callbacks"]["value"] =
-            add_url(&mut module, CALLBACKS, "callbacks", &configured(CALLBACKS));
     }
     module
 }
@@ -470,14 +465,14 @@ impl Functions<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{described::sample, platform::Provider};
+    use crate::package::{described::sample, platform::Provider};
 
     fn module_of(described: &Described) -> Value {
         module_with(described, None)
     }
 
     fn module_with(described: &Described, text: Option<&str>) -> Value {
-        let settings = Settings::complete(text, described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete(text.unwrap_or_default(), described, None).unwrap();
         let described = &described.clone().placed(&settings);
         let place = Place {
             cloud: "AWS",
@@ -578,7 +573,7 @@ mod tests {
     #[test]
     fn a_policy_names_the_functions_of_every_region_and_nothing_else() {
         let described = sample::described(Provider::AWS);
-        let settings = Settings::complete(None, &described, &[], ("place", None)).unwrap();
+        let settings = Settings::complete("", &described, None).unwrap();
         let invoked: Vec<_> = policy::statements(&described, &settings, "us-east-1")
             .into_iter()
             .find(|statement| statement["sid"] == "Functions")

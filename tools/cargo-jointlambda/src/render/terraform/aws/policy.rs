@@ -8,10 +8,8 @@ use jointlambda_settings::EventSource;
 use serde_json::{Value, json};
 
 use crate::{
-    described::Described,
-    program::Part,
-    settings::Settings,
-    terraform::{
+    package::{described::Described, program::Part, settings::Settings},
+    render::terraform::{
         Naming, all_names, invoked_names,
         key_policies::{Language, Reached, Statement, generations},
         shortest,

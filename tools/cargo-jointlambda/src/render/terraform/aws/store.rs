@@ -1,10 +1,10 @@
 //! The store of a region: the table of outcomes, and the bucket for large values. All deployments of a
 //! workflow share it, so a key finds its run whatever version started the run.
 
-use jointlambda_providers::deployed::{INDEX, INDEX_KEYS, ROW_EXPIRY, ROW_KEY};
+use jointlambda_providers::deployed::{EXPIRING_PREFIXES, INDEX, INDEX_KEYS, ROW_EXPIRY, ROW_KEY};
 use serde_json::{Value, json};
 
-use crate::{described::Described, settings::Settings};
+use crate::package::{described::Described, settings::Settings};
 
 /// The arguments that the root passes to the module, besides its own variables.
 pub(crate) fn arguments(described: &Described, settings: &Settings, cloud: &str) -> Value {
@@ -18,7 +18,7 @@ pub(crate) fn arguments(described: &Described, settings: &Settings, cloud: &str)
 /// The module.
 pub(crate) fn module() -> Value {
     json!({
-        "//": crate::terraform::note(),
+        "//": crate::render::terraform::note(),
         "terraform": { "required_providers": { "aws": { "source": super::ROOT.source } } },
         "variable": {
             "region": { "type": "string", "description": "The region of the store." },
@@ -84,13 +84,7 @@ pub(crate) fn module() -> Value {
             "aws_s3_bucket_lifecycle_configuration": {
                 "objects": {
                     "bucket": "${aws_s3_bucket.objects.id}",
-                    "rule": [{
-                        "id": "expire",
-                        "status": "Enabled",
-                        "filter": [{ "prefix": "" }],
-                        "expiration": [{ "days": "${var.object_days}" }],
-                        "abort_incomplete_multipart_upload": [{ "days_after_initiation": 1 }],
-                    }],
+                    "rule": lifecycle_rules(),
                     "depends_on": ["aws_s3_bucket_server_side_encryption_configuration.objects"],
                 },
             },
@@ -102,6 +96,20 @@ pub(crate) fn module() -> Value {
             "bucket_arn": { "value": "${aws_s3_bucket.objects.arn}" },
         },
     })
+}
+
+/// One rule for each prefix that expires, so that bad events stay.
+fn lifecycle_rules() -> Vec<Value> {
+    let expire = |prefix: &str| {
+        json!({
+            "id": format!("expire-{}", prefix.trim_end_matches('/')),
+            "status": "Enabled",
+            "filter": [{ "prefix": prefix }],
+            "expiration": [{ "days": "${var.object_days}" }],
+            "abort_incomplete_multipart_upload": [{ "days_after_initiation": 1 }],
+        })
+    };
+    EXPIRING_PREFIXES.map(expire).into()
 }
 
 /// A policy that refuses requests without TLS, for the bucket and its objects.

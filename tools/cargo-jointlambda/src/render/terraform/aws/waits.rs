@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::described::OwnFunction;
+use crate::package::described::OwnFunction;
 
 /// How long the queue keeps messages, in seconds: longer than the longest delay. If a message is lost, a
 /// sweep does its work.

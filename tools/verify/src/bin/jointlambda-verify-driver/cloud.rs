@@ -25,6 +25,8 @@ pub(crate) struct Vendor {
     pub(crate) optional_urls: &'static str,
     /// The variable of Terraform that turns alarms on.
     pub(crate) alarms: &'static str,
+    /// The variables of Terraform that the user may set as `TF_VAR_…`. `deploy` ignores those, so they go into the settings.
+    pub(crate) variables: &'static [&'static str],
     /// Assumptions that no check covers, each with the reason.
     pub(crate) not_checked: &'static [(&'static str, &'static str)],
 }
@@ -39,7 +41,8 @@ const VENDORS: &[(Provider, Vendor)] = &[
             function: "act_aws",
             subject: |subject| subject.with_slack(200),
             optional_urls: "a function reaches the FIPS and dual-stack endpoints",
-            alarms: "TF_VAR_alarm_arns",
+            alarms: "alarm_arns",
+            variables: &["alarm_arns", "https_only"],
             not_checked: &[
                 ("a function can have more than 3,008 MB", "no API reports that limit"),
                 ("keys of KMS, X-Ray and a permissions boundary work", "they need resources of your own"),
@@ -55,7 +58,8 @@ const VENDORS: &[(Provider, Vendor)] = &[
             function: "act_ali",
             subject: |subject| subject.with_slack(4_096).without_limit_of_rows(),
             optional_urls: "a function reaches the internal endpoints",
-            alarms: "TF_VAR_alarm_contact_groups",
+            alarms: "alarm_contact_groups",
+            variables: &["alarm_contact_groups"],
             not_checked: &[
                 ("KMS serves secrets and keys", "that needs an instance of KMS, which is billed"),
                 ("a GPU function takes a whole card", "that needs an image, and a card is billed"),
@@ -71,12 +75,17 @@ const VENDORS: &[(Provider, Vendor)] = &[
 pub(crate) const NOT_CHECKED: [(&str, &str); 7] = [
     ("a quorum, and PostgreSQL from functions", "they need a database: `doctor` tries yours"),
     ("the public URL for signals", "only that of the HTTP API is deployed"),
-    ("a new version beside the old one, `upgrade` and `--prune`", "the second `apply` has the same version"),
-    ("the printed policies for keys", "functions and checks use your credentials: `doctor` tries the keys"),
+    ("a new version beside the old one, `upgrade` and `--prune`", "all releases have the same version"),
+    ("the printed policy for the CLI's key", "the checks use your credentials: `doctor` tries that key"),
     ("the role keeps each clause of the contracts", "the conformance suite runs with your credentials"),
     ("layers, mounts and a VPC", "they need resources of your own"),
     ("an alarm is delivered", "only its recipient sees that"),
 ];
+
+/// The functions that reach an account of a provider. `None` if this binary was compiled without that provider.
+pub(crate) fn account_api(provider: Provider) -> Option<AccountApi> {
+    VENDORS.iter().find(|(other, _)| *other == provider).map(|(_, vendor)| vendor.api)
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Cloud {

@@ -6,7 +6,11 @@ use jointlambda_deploy::{Deployed, EVENTS, HTTP, Names, SWEEPER};
 use jointlambda_providers::Prices;
 use jointlambda_verify::{JlVerify, JlVerifyTick, JlVerifyTrip, JlVerifyUndo, JlVerifyUpload};
 
-use crate::{cloud::Cloud, deployment::deployed, say};
+use crate::{
+    cloud::Cloud,
+    deployment::{deployed, state_bucket_in},
+    say,
+};
 
 /// The cost of generous bounds on what the checks use on one cloud, in US dollars. Most of it is the conformance
 /// suite, which writes and scans rows of the largest size.
@@ -29,6 +33,8 @@ pub(crate) fn ask(clouds: &[Cloud], settings: &str, has_agreed: bool) -> Result<
         deployed::<JlVerifyUndo>(settings)?,
         deployed::<JlVerifyUpload>(settings)?,
     ];
+    let state_bucket = state_bucket_in(settings)?;
+
     for cloud in clouds {
         let (own, account) = (
             &workflows[0].clouds[cloud.index],
@@ -50,18 +56,22 @@ pub(crate) fn ask(clouds: &[Cloud], settings: &str, has_agreed: bool) -> Result<
             ));
         }
         say(&format!("  the table {}\n  the bucket {}", own.table, own.bucket));
+        if state_bucket.provider == own.provider {
+            say(&format!("  the state bucket {}", state_bucket.bucket));
+        }
+        if clouds.len() > 1 {
+            say(
+                "  a user with an access key, with which the functions of the other cloud reach this deployment",
+            );
+        }
         say("  roles with their policies, logs, timers, and on AWS queues and a secret");
         say(&format!(
             "At list prices that costs an estimated ${:.2} at most.",
             most_usd(cloud.provider().prices())
         ));
     }
-    if clouds.len() > 1 {
-        say(
-            "\nThe functions of each cloud get your credentials for the other one in their environment, until they are removed.",
-        );
-    }
-    say("\nIt takes about 20 minutes. Everything is removed at the end, also after Ctrl-C.");
+
+    say("\nIt takes about half an hour. Everything is removed at the end, also after Ctrl-C.");
     if has_agreed {
         return Ok(());
     }

@@ -1,4 +1,5 @@
-//! Uploads an object to a bucket that the deployment watches. No document of AWS says whether EventBridge encodes its name.
+//! Looks for the run of the object that the second release has uploaded. No document of AWS says whether EventBridge encodes the
+//! name of an object.
 
 use std::time::{Duration, Instant};
 
@@ -8,28 +9,28 @@ use jointlambda_providers::Provider;
 use jointlambda_verify::JlVerifyUpload;
 use tokio::time::sleep;
 
-use super::{Checks, Verdict};
-use crate::deployment::Deployment;
+use super::{
+    Checks, Verdict,
+    service::{NOT_RELEASED, SecondRelease},
+};
+use crate::deployment::UPLOAD;
 
 const CHECK: &str = "an upload starts a run, which gets the name of the object unchanged";
-/// The name of the object. Those of the scenarios begin in another way.
-const NAME: &str = "real/a b+c";
 const PATIENCE: Duration = Duration::from_secs(5 * 60);
 const POLL: Duration = Duration::from_secs(3);
 /// More than the runs that the scenarios have started.
 const MOST_RUNS: usize = 100;
 
 impl Checks<'_> {
-    pub(super) async fn upload(&self, deployment: &Deployment<'_>, uploads: &Client<JlVerifyUpload>) {
+    pub(super) async fn upload(&self, second: &SecondRelease, uploads: &Client<JlVerifyUpload>) {
         if self.cloud.provider() != Provider::AWS {
             return self.add(CHECK, Outcome::NotChecked("no trigger of OSS is deployed".to_owned()));
         }
+        if !second.has_succeeded {
+            return self.add(CHECK, Outcome::NotChecked(NOT_RELEASED.to_owned()));
+        }
 
-        let arrives = async {
-            deployment.upload(self.cloud, NAME).await?;
-            arrival(uploads).await
-        };
-        self.check(CHECK, arrives).await;
+        self.check(CHECK, arrival(uploads)).await;
     }
 }
 
@@ -41,8 +42,8 @@ async fn arrival(uploads: &Client<JlVerifyUpload>) -> Verdict {
         for run in found.runs {
             let result = uploads.result_within(&uploads.run_id(&run.key), POLL).await;
             match result.ok().flatten().filter(|name| name.starts_with("real")) {
-                Some(name) if name == format!("{NAME}.") => return Ok(String::new()),
-                Some(name) => return Err(format!("the run has returned `{name}` for `{NAME}`")),
+                Some(name) if name == format!("{UPLOAD}.") => return Ok(String::new()),
+                Some(name) => return Err(format!("the run has returned `{name}` for `{UPLOAD}`")),
                 None => {}
             }
         }

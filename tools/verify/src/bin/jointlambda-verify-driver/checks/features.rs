@@ -8,8 +8,8 @@ use jointlambda_verify::{
     scenarios::{self, Events, Target, Url, WITHOUT_SCENARIO},
 };
 
-use super::{Checks, Verdict, client};
-use crate::deployment::{Deployment, deployed};
+use super::{Checks, Verdict, client, service::SecondRelease};
+use crate::deployment::deployed;
 
 /// What a function logs about a request that its role does not allow, on both clouds.
 const DENIED: &str = "not allowed to";
@@ -21,9 +21,8 @@ const AT_ONCE: usize = 12;
 /// `text` has the settings.
 pub(super) async fn check(
     each: &[Checks<'_>],
-    deployment: &Deployment<'_>,
+    second: &SecondRelease,
     text: &str,
-    url: Option<&str>,
     keys: &Keys,
 ) -> Result<(), String> {
     fn client_of<W: Workflow>(text: &str, keys: &Keys) -> Result<Client<W>, String> {
@@ -42,11 +41,11 @@ pub(super) async fn check(
         undos: client_of(text, keys)?,
         uploads: client_of(text, keys)?,
         events: Events::deployed(ask, home.settings.clone(), names),
-        url: url.map(|url| Url::remote(url, keys)),
+        url: second.working_url.as_ref().map(|url| Url::remote(url, keys)),
         clouds: each.iter().map(|checks| checks.cloud.vendor.on).collect(),
     };
 
-    // Permissions take a while after an `apply`, so earlier denials do not count.
+    // Permissions take a while after a release, so earlier denials do not count.
     let began = each[0].backend.table.now();
     let at_once =
         if each.iter().any(|checks| checks.cloud.may_be_small) { AT_ONCE_IF_SMALL } else { AT_ONCE };
@@ -63,7 +62,7 @@ pub(super) async fn check(
         })
         .await;
 
-    home.upload(deployment, &target.uploads).await;
+    home.upload(second, &target.uploads).await;
 
     for (page, why) in WITHOUT_SCENARIO {
         each[0].report.add("", &format!("the guide's page {page}"), Outcome::NotChecked((*why).to_owned()));

@@ -53,8 +53,9 @@ pub(crate) async fn all(
     text: &str,
     report: &Report,
 ) -> Result<(), String> {
-    let (own, keys): (_, Keys) =
-        (deployed::<JlVerify>(text)?, deployment.keys.parse().expect("it has 64 hexadecimal digits"));
+    let own = deployed::<JlVerify>(text)?;
+    let keys = deployment.keys(report).await?;
+
     let (definition, settings) = (own.definition, &own.clouds);
     let backends = backends(PLATFORMS, definition, settings).map_err(|error| error.to_string())?;
     let forger = client::<JlVerify>(&own, Keys::default())?;
@@ -95,9 +96,9 @@ pub(crate) async fn all(
         checks.unchecked();
     }))
     .await;
-    // This also renews the credentials that the functions have for the other cloud.
-    let url = service::second_apply(&each, deployment, &names, &keys).await;
-    features::check(&each, deployment, text, url.as_deref(), &keys).await?;
+
+    let second = service::second_release(&each, deployment, &names, &keys).await;
+    features::check(&each, &second, text, &keys).await?;
 
     NOT_CHECKED.iter().for_each(|(name, why)| report.add("", name, Outcome::NotChecked((*why).to_owned())));
     if let [aws, aliyun] = &each[..] {
@@ -105,10 +106,10 @@ pub(crate) async fn all(
             .await;
         let failover = async {
             aws.returns("no failover", Case::Failover, aliyun.cloud.def.name).await?;
-            deployment.delete_function(aliyun.cloud, &own, "movable").await?;
+            deployment.release_without(aliyun.cloud).await?;
             aws.returns("failover", Case::Failover, aws.cloud.def.name).await
         };
-        aliyun.check("a call fails over when its function is gone", failover).await;
+        aliyun.check("a call fails over after a release without this cloud", failover).await;
     }
     Ok(())
 }
@@ -318,8 +319,8 @@ impl Checks<'_> {
 
     /// Reports the assumptions that need more than this deployment.
     fn unchecked(&self) {
-        let variable = self.cloud.vendor.alarms;
-        let alarms = match env::var(variable) {
+        let variable = format!("TF_VAR_{}", self.cloud.vendor.alarms);
+        let alarms = match env::var(&variable) {
             Ok(_) => Outcome::Passed(format!("{variable} was applied")),
             Err(_) => Outcome::NotChecked(format!("set {variable}")),
         };

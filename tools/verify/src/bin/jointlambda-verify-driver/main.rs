@@ -6,7 +6,8 @@ mod confirm;
 mod deployment;
 mod latencies;
 mod report;
-mod terraform;
+mod resources;
+mod tool;
 
 use std::{
     ffi::OsString,
@@ -40,9 +41,18 @@ struct Args {
     terraform: PathBuf,
     #[arg(long)]
     yes: bool,
-    /// The command that packages the functions
+    /// The binary of `cargo jointlambda`
+    #[arg(long)]
+    tool: PathBuf,
+    /// The processor of the functions on Lambda, as `[build]` names it
+    #[arg(long)]
+    architecture: String,
+    /// The runtime image of Function Compute, as `[build]` names it
+    #[arg(long)]
+    runtime: String,
+    /// The flags with which the tool finds and compiles the application
     #[arg(last = true, required = true)]
-    build: Vec<OsString>,
+    compile_flags: Vec<OsString>,
 }
 
 #[tokio::main]
@@ -71,17 +81,23 @@ async fn run(mut args: Args) -> Result<ExitCode, String> {
     if !report.has_failed() {
         let deployment = Deployment::new(&args, &report)?;
         deployment.remove_earlier().await?;
-        let settings = deployment.build(&args)?;
-        confirm::ask(&args.clouds, &settings, args.yes)?;
+        let settings = match prepare_and_ask(&args, &deployment).await {
+            Ok(settings) => settings,
+            Err(why) => return deployment.remove().await.and(Err(why)),
+        };
+
         let interrupted = interrupted().map_err(|error| format!("failed to handle signals: {error}"))?;
         tokio::select! {
-            () = deploy_and_check(&args, &deployment, &settings, &report) => {}
+            // A command that the same signal has ended is no failed check.
+            biased;
             () = interrupted => {
                 was_interrupted = true;
                 report.add("", "the remaining checks", Outcome::NotChecked("interrupted".to_owned()));
                 say("Removing what was created. If Terraform is at work, it finishes first.");
             }
+            () = deploy_and_check(&args, &deployment, &settings, &report) => {}
         }
+
         let removed = deployment.remove().await;
         report.add(
             "",
@@ -97,14 +113,23 @@ async fn run(mut args: Args) -> Result<ExitCode, String> {
     })
 }
 
+/// Does everything that creates nothing in the accounts. Returns the settings, if the user agrees to the deployment.
+async fn prepare_and_ask(args: &Args, deployment: &Deployment<'_>) -> Result<String, String> {
+    let settings = deployment.prepare().await.map_err(|why| format!("nothing was created: {why}"))?;
+
+    confirm::ask(&args.clouds, &settings, args.yes)?;
+    Ok(settings)
+}
+
 async fn deploy_and_check(args: &Args, deployment: &Deployment<'_>, settings: &str, report: &Report) {
-    const NAME: &str = "Terraform creates the deployment";
-    for cloud in &args.clouds {
-        match deployment.apply(cloud).await {
-            Ok(()) => report.add(cloud.name(), NAME, Outcome::Passed(String::new())),
-            Err(why) => return report.add(cloud.name(), NAME, Outcome::Failed(why)),
-        }
+    const NAME: &str = "`deploy` creates the deployment";
+    if let Err(why) = deployment.create().await {
+        return report.add("", NAME, Outcome::Failed(why));
     }
+    for cloud in &args.clouds {
+        report.add(cloud.name(), NAME, Outcome::Passed(String::new()));
+    }
+
     if let Err(why) = checks::all(&args.clouds, deployment, settings, report).await {
         report.add("", "a client can be created", Outcome::Failed(why));
     }

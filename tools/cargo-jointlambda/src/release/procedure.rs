@@ -1,0 +1,552 @@
+//! The one procedure by which a deployment gets a new release.
+//!
+//! 1. [`Release::plan`] adds the new versions to the deployment, and makes all refusals. Nothing has changed until then.
+//! 2. [`Release::apply`] creates the stores and the keys, and checks the new code. Only then does it replace working code, and
+//!    switch the entry points. The record never has unchecked code for a version that serves runs.
+//! 3. [`Release::take_over`] moves the schedules and the open runs to the new versions.
+//! 4. [`Release::tidy`] deletes retired keys, and prunes the versions that nothing needs.
+//!
+//! Each step can be repeated, so the same command finishes a release that was interrupted.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::{Duration, SystemTime},
+};
+
+use jointlambda_settings::{
+    File, Upgrade,
+    agent::{Request, Search},
+};
+
+use super::{
+    needs::{self, Clients, Found, Need},
+    phases::{self, Phase},
+    record::Record,
+    refusals,
+    roots::Roots,
+    target::{Action, Change, Plans, Target},
+};
+use crate::{
+    deployment::{Arguments, CloudKeys, Deployment, Form, Module, Owner, Place, Status, Version},
+    package::{checkout::Commits, program::Programs},
+    render::{self, Rendered, files::Files},
+    terminal::say,
+    trouble::Trouble,
+};
+
+/// How long a retired key stays at most, for the invocations that have begun with it: the longest timeout of Lambda.
+const LONGEST_GRACE: Duration = Duration::from_mins(15);
+
+/// What the command asks of a release.
+pub(crate) struct Options {
+    pub(crate) owner: Owner,
+    pub(crate) render: render::Options,
+    /// The name for the users whose keys the functions get, unless those exist.
+    pub(crate) user: String,
+    pub(crate) rotates_keys: bool,
+    /// The clouds that are lost, by their names.
+    pub(crate) lost: BTreeMap<String, Place>,
+    pub(crate) commits: Commits,
+    pub(crate) care: Care,
+    pub(crate) pruning: Pruning,
+    /// How long the log groups of a pruned version stay. `None` keeps them.
+    pub(crate) log_retention: Option<Duration>,
+}
+
+/// Which of the refusals apply.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Care {
+    Full,
+    /// An older checkout is released, and waiting events may be lost.
+    Forced,
+    /// The same, and a secret may be missing.
+    Rehearsal,
+}
+
+/// Which of the earlier versions are removed, if nothing needs them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Pruning {
+    /// Those that no client has used for so long, except the previous one of each workflow.
+    IdleFor(Duration),
+    All,
+}
+
+/// A release that is under way.
+pub(crate) struct Release<'r> {
+    target: &'r dyn Target,
+    programs: &'r Programs,
+    options: Options,
+    /// What the last release has left.
+    serving: Record,
+    /// The files of that record which this release replaces or removes.
+    serving_files: Files,
+    pub(crate) record: Record,
+    /// The files of the new versions and of the entry points.
+    files: Files,
+    pub(crate) plans: Plans,
+    /// What needs each earlier version, by its id.
+    pub(crate) needs: BTreeMap<String, Option<Need>>,
+    /// The ids of the versions that were pruned.
+    pub(crate) pruned: BTreeSet<String>,
+    /// The commands that push images.
+    pub(crate) pushes: Vec<String>,
+    /// What the user should know about the deployment. Most of it holds for the next release too.
+    pub(crate) advice: Vec<String>,
+    /// What the user should know about this release.
+    pub(crate) notes: Vec<String>,
+}
+
+impl<'r> Release<'r> {
+    /// Writes the files of the release into the target's folder, and finds out what would change.
+    pub(crate) fn plan(
+        target: &'r dyn Target,
+        serving: Record,
+        programs: &'r Programs,
+        options: Options,
+    ) -> Result<Self, Trouble> {
+        refusals::left_provider(&serving.deployment, programs)?;
+        refusals::need_of_lost_clouds(&serving.deployment, programs, &options.lost)?;
+
+        let mut release = Release {
+            target,
+            programs,
+            options,
+            record: serving.clone(),
+            serving,
+            serving_files: Files::default(),
+            files: Files::default(),
+            plans: Plans::new(),
+            needs: BTreeMap::new(),
+            pruned: BTreeSet::new(),
+            pushes: Vec::new(),
+            advice: Vec::new(),
+            notes: Vec::new(),
+        };
+        release.add_versions()?;
+        release.look_at_earlier_versions()?;
+        release.refuse_harm()?;
+
+        release.write_files()?;
+        release.roots().prepare()?;
+        release.plans = release.roots().plan()?;
+        refusals::lost_stores(&release.plans)?;
+        Ok(release)
+    }
+
+    /// Changes the target, until new runs start on the new versions.
+    pub(crate) fn apply(&mut self) -> Result<(), Trouble> {
+        let creations = self.plans.values().flatten().filter(|change| change.action == Action::Create);
+        self.record.begun.extend(creations.filter_map(|change| change.module.clone()));
+        self.store_before_check()?;
+        self.write(&self.files, &self.record.deployment)?;
+
+        let applied = match self.apply_functions() {
+            Ok(()) => self.switch(),
+            Err(trouble) if trouble.is_interruption() => Err(trouble),
+            Err(trouble) => return Err(self.restore(trouble)),
+        };
+
+        // Terraform has ended by itself, so its state has all that it has created.
+        if applied.as_ref().is_err_and(|trouble| !trouble.is_interruption()) {
+            self.record.begun.clone_from(&self.serving.begun);
+            _ = self.store();
+        }
+        applied
+    }
+
+    /// Lets the new versions start the scheduled runs, and migrates the open runs of the earlier versions.
+    pub(crate) fn take_over(&mut self) -> Result<(), Trouble> {
+        let cli = self.target.cli();
+        cli.take_schedules(self.programs)?;
+
+        for (version, workflow) in self.lost_schedules() {
+            for place in version.places()? {
+                self.target.agent().tell(&Request::StopSchedule(place, workflow.clone()))?;
+            }
+        }
+
+        if !self.earlier().is_empty() && self.settings().upgrade != Upgrade::Manual {
+            self.notes.extend(cli.migrate()?);
+        }
+        Ok(())
+    }
+
+    /// Removes what nothing needs any more. With [`Pruning::All`], the user must `confirm` the names of the versions.
+    pub(crate) fn tidy(&mut self, confirm: &dyn Fn(&str) -> Result<(), Trouble>) -> Result<(), Trouble> {
+        self.retire_key()?;
+
+        let (now, candidates) = (SystemTime::now(), self.prunable());
+        let (candidates, others): (Vec<_>, Vec<_>) =
+            self.earlier().into_iter().partition(|version| candidates.contains(&version.id));
+        let found = self.find(&candidates, Search::BeforeRemoval)?;
+
+        let just_now = self.serving.deployment.live().filter(|version| version.status == Status::Current);
+        let just_now = &just_now.map(|version| version.id.clone()).collect();
+        let clients = match self.options.pruning {
+            Pruning::IdleFor(idle) => Clients::IdleFor(idle),
+            Pruning::All => Clients::Switched { just_now },
+        };
+
+        let mut needs = needs::judge(&self.record.deployment, &found, clients, now);
+        let unused = BTreeSet::from_iter(needs.extract_if(.., |_, need| need.is_none()).map(|(id, _)| id));
+        needs.extend(needs::judge(
+            &self.record.deployment,
+            &self.find(&others, Search::OpenRuns)?,
+            clients,
+            now,
+        ));
+        self.needs = needs;
+
+        // Run rows expire, so the record remembers what they have shown.
+        for (id, uses) in &found {
+            let version = self.record.deployment.versions.get_mut(id).expect("it was asked about");
+            version.last_start = needs::last_start(version, uses);
+        }
+        self.prune(unused, confirm)
+    }
+
+    /// The ids of the earlier versions that this release removes, unless something needs them.
+    pub(crate) fn prunable(&self) -> BTreeSet<String> {
+        let mut switched = self.record.deployment.clone();
+        let now = SystemTime::now();
+        switched.switch_to(&self.programs.ids(), now);
+
+        let is_prunable = |version: &&Version| match self.options.pruning {
+            Pruning::All => true,
+            Pruning::IdleFor(idle) => {
+                let is_idle = |since: SystemTime| now.duration_since(since).unwrap_or_default() >= idle;
+                let is_previous = switched.previous().any(|previous| previous.id == version.id);
+                version.replaced_at().into_iter().chain(version.last_start).all(is_idle) && !is_previous
+            }
+        };
+        let earlier = switched
+            .live()
+            .filter(|version| version.status != Status::Current && self.options.lost.is_empty());
+        earlier.filter(is_prunable).map(|version| version.id.clone()).collect()
+    }
+
+    /// The schedules that earlier versions have, and the source has lost, each with such a version.
+    pub(crate) fn lost_schedules(&self) -> Vec<(&Version, &String)> {
+        self.record.deployment.lost_schedules(self.programs).collect()
+    }
+
+    pub(crate) fn is_lost(&self, cloud: &str) -> bool {
+        self.options.lost.contains_key(cloud)
+    }
+
+    /// The deployment before this release.
+    pub(crate) fn serving(&self) -> &Deployment {
+        &self.serving.deployment
+    }
+
+    /// The values of an output of the roots, by workflow.
+    pub(crate) fn urls(&self, output: &str) -> Arguments {
+        self.roots().by_workflow(output)
+    }
+
+    fn add_versions(&mut self) -> Result<(), Trouble> {
+        let Options { owner, user, rotates_keys, lost, .. } = &self.options;
+        let deployment = &mut self.record.deployment;
+        self.record.is_destroyed = false;
+        deployment.form = Form::Managed;
+        deployment.owner = Some(owner.clone());
+        // A cloud that is being caught up gets no work either, until all its functions have the new code.
+        deployment.behind.extend(lost.clone());
+
+        let has_two_providers = self.programs.programs.len() > 1;
+        if *rotates_keys && !has_two_providers {
+            return Err(Trouble::new("a deployment on one provider has no keys to rotate")
+                .hint("leave out `--rotate-keys`"));
+        }
+        if *rotates_keys && deployment.keys == CloudKeys::Adopted {
+            let note = "the functions get keys of new users: after this release, delete the keys that you had made by hand, also from \
+                        a secret in `secret_arn`";
+            self.notes.push(note.to_owned());
+        }
+        if has_two_providers {
+            deployment.keys = deployment.keys.for_release(*rotates_keys);
+            deployment.user.get_or_insert_with(|| user.clone());
+        }
+
+        let Rendered { files, notes, pushes, .. } =
+            render::add_programs(deployment, self.programs, &self.options.render, self.target.folder())?;
+        (self.files, self.advice, self.pushes) = (files, notes, pushes);
+        Ok(())
+    }
+
+    /// Finds the open runs of the earlier versions, and drops the versions that are left from a release that has failed.
+    fn look_at_earlier_versions(&mut self) -> Result<(), Trouble> {
+        let earlier = self.earlier();
+        let is_unchecked = |version: &&Version| version.status == Status::Unchecked;
+
+        // The table of a first release that was interrupted may not exist.
+        let found = match self.find(&earlier, Search::OpenRuns) {
+            Err(_) if earlier.iter().all(is_unchecked) && !self.has_stores()? => {
+                earlier.iter().map(|version| (version.id.clone(), Vec::new())).collect()
+            }
+            found => found?,
+        };
+        if self.options.care == Care::Full {
+            refusals::older_checkout(&self.serving, self.programs, &self.options.commits, &found)?;
+        }
+
+        let now = SystemTime::now();
+        let mut needs = needs::judge(&self.record.deployment, &found, Clients::IdleFor(Duration::ZERO), now);
+
+        // Such a version may be impossible to create, and would then stop every later release.
+        let is_abandoned = |id: &String, need: &mut Option<Need>| {
+            need.is_none()
+                && is_unchecked(&&self.record.deployment.versions[id])
+                && self.options.lost.is_empty()
+        };
+        let abandoned = needs.extract_if(.., is_abandoned).map(|(id, _)| id).collect();
+        self.needs = needs;
+
+        self.record.deployment.prune(&abandoned, now);
+        if let Some(retention) = self.options.log_retention.filter(|_| self.options.lost.is_empty()) {
+            self.record.deployment.expire_logs(retention, now);
+        }
+        Ok(())
+    }
+
+    fn refuse_harm(&mut self) -> Result<(), Trouble> {
+        let missing = self.record.take_secrets();
+        match self.options.care {
+            Care::Rehearsal => self
+                .notes
+                .extend(missing.iter().map(|name| format!("the functions lack a secret: set {name}"))),
+            Care::Full | Care::Forced => refusals::missing_secrets(missing)?,
+        }
+
+        let (deployment, serving) = (&self.record.deployment, &self.serving.deployment);
+        if self.options.care == Care::Full {
+            deployment.check_sources(serving)?;
+            refusals::waiting_events(self.target.agent(), deployment.lost_queues(serving))?;
+        }
+        if self.prunable().is_empty() {
+            render::check_size(deployment, self.programs)?;
+        }
+
+        refusals::key_of_lost_provider(self.roots())?;
+        refusals::large_environment(self.roots(), self.programs)
+    }
+
+    /// Writes the files of the release, and remembers those that serve runs now.
+    fn write_files(&mut self) -> Result<(), Trouble> {
+        let (serving, ids) = (&self.serving.deployment, self.programs.ids());
+        let mut folders = Vec::new();
+
+        for (provider, root) in &serving.roots {
+            let replaced = serving
+                .live()
+                .filter(|version| ids.contains(&version.id) && version.status != Status::Unchecked);
+            folders.extend(replaced.map(|version| format!("{provider}/{}/", version.short())));
+            folders.extend(root.entry_points.keys().map(|module| format!("{provider}/{module}/")));
+        }
+
+        self.serving_files =
+            Files::read(self.target.folder(), |path| folders.iter().any(|folder| path.starts_with(folder)))?;
+        self.write(&self.files, &self.record.deployment)
+    }
+
+    /// Applies the stores, the keys and the functions.
+    fn apply_functions(&self) -> Result<(), Trouble> {
+        let roots = self.roots();
+        for (&provider, changes) in &self.plans {
+            roots.apply(
+                provider,
+                "the stores and the keys",
+                &phases::foundation(roots, provider, changes),
+                &self.serving.begun,
+            )?;
+        }
+
+        // The identity rows are written only into new stores. A store that has lost its rows must keep counting as down.
+        let homes = self.programs.homes();
+        let is_in_use =
+            |version: &Version| version.status != Status::Unchecked && version.home.as_ref() == homes.first();
+        if self.settings().quorum.is_some() && !self.serving.deployment.live().any(is_in_use) {
+            self.target.cli().init_quorum()?;
+        }
+        if !self.options.lost.is_empty() {
+            self.mark_clouds_behind()?;
+        }
+
+        self.apply_phase(Phase::Trial, "the functions")?;
+        phases::check_functions(roots)?;
+        self.apply_phase(Phase::Replacement, "the checked code")
+    }
+
+    fn apply_phase(&self, phase: Phase, what: &str) -> Result<(), Trouble> {
+        for provider in phases::order(&self.plans, self.programs) {
+            let changes = self.plans[&provider].iter();
+            let changes = changes.filter(|change| {
+                phases::phase_of(change, &self.record.deployment, self.programs) == Some(phase)
+            });
+
+            let targets = Vec::from_iter(changes.map(|change| change.address.clone()));
+            self.roots().apply(provider, what, &targets, &self.serving.begun)?;
+        }
+        Ok(())
+    }
+
+    /// Gives the versions that serve runs their last working code and variables back. Returns the error for the user.
+    fn restore(&mut self, failure: Trouble) -> Trouble {
+        self.record.begun.clone_from(&self.serving.begun);
+        let serving = self.serving.deployment.live().filter(|version| version.status != Status::Unchecked);
+        let serving = Vec::from_iter(serving.map(|version| version.short().to_owned()));
+
+        let restored = self.store_before_check().and_then(|stored| {
+            let is_serving = |module: &Option<Module>| matches!(module, Some(Module::Functions { version, .. }) if serving.contains(version));
+            if !self.plans.values().flatten().any(|change| is_serving(&change.module)) {
+                return Ok(());
+            }
+
+            let roots = Roots { record: &stored, ..self.roots() };
+            roots.prepare()?;
+            let restore_on = |(provider, mut changes): (_, Vec<Change>)| {
+                changes.retain(|change| is_serving(&change.module) && change.action != Action::Delete);
+                let targets = Vec::from_iter(changes.into_iter().map(|change| change.address));
+                roots.apply(provider, "the last working code", &targets, &BTreeSet::new())
+            };
+            // A provider that fails must not keep the other one from being restored.
+            roots.plan()?.into_iter().map(restore_on).fold(Ok(()), Result::and)
+        });
+
+        match restored {
+            Ok(()) if serving.is_empty() => failure,
+            Ok(()) => failure.details(["the last release keeps serving".to_owned()]),
+            Err(trouble) => {
+                say(trouble.lines().trim_end());
+                failure
+                    .details(["some functions may still have the new code: deploy the last working source"
+                        .to_owned()])
+            }
+        }
+    }
+
+    /// Applies everything else: the URLs, the triggers and the timers, the user's own resources, and all deletions.
+    fn switch(&mut self) -> Result<(), Trouble> {
+        self.record.deployment.switch_to(&self.programs.ids(), SystemTime::now());
+        self.record.commits = self.options.commits.clone().after(&self.serving.commits);
+        self.store()?;
+
+        // The record says that a cloud has caught up only after the functions and the clients have been told.
+        let behind = std::mem::replace(&mut self.record.deployment.behind, self.options.lost.clone());
+        let switched = self.apply_roots(behind != self.options.lost);
+        switched.inspect_err(|_| self.record.deployment.behind = behind)?;
+
+        self.record.begun.clear();
+        self.store()
+    }
+
+    fn apply_roots(&self, has_caught_up: bool) -> Result<(), Trouble> {
+        for provider in phases::order(&self.plans, self.programs) {
+            if has_caught_up || !self.plans[&provider].is_empty() {
+                say(&format!("Switching the entry points on {}", provider.name()));
+                self.roots().apply_all(provider, &self.serving.begun)?;
+            }
+        }
+        if has_caught_up { self.mark_clouds_behind() } else { Ok(()) }
+    }
+
+    /// Tells the clients and the sweepers of all versions which clouds get no new work.
+    fn mark_clouds_behind(&self) -> Result<(), Trouble> {
+        let deployment = &self.record.deployment;
+        for version in deployment.live() {
+            for place in version.places()? {
+                self.target
+                    .agent()
+                    .tell(&Request::SetBehind(place, deployment.behind.keys().cloned().collect()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the keys that a rotation has replaced, once no invocation can still use them.
+    fn retire_key(&mut self) -> Result<(), Trouble> {
+        let CloudKeys::Managed(mut generations) = self.record.deployment.keys else { return Ok(()) };
+        if generations.retired.take().is_none() || !self.options.lost.is_empty() {
+            return Ok(());
+        }
+
+        let functions = self.programs.each().flat_map(|part| &part.described.functions);
+        let grace = Duration::from_secs(functions.map(|function| function.timeout_s).max().unwrap_or(0))
+            .min(LONGEST_GRACE);
+        say(&format!(
+            "Deleting the old keys in {} s, when the invocations that have begun with them have ended",
+            grace.as_secs()
+        ));
+        self.target.pause(grace);
+
+        self.record.deployment.keys = CloudKeys::Managed(generations);
+        self.apply_removal()
+    }
+
+    fn prune(
+        &mut self,
+        ids: BTreeSet<String>,
+        confirm: &dyn Fn(&str) -> Result<(), Trouble>,
+    ) -> Result<(), Trouble> {
+        if ids.is_empty() {
+            return self.store();
+        }
+
+        let names =
+            Vec::from_iter(ids.iter().map(|id| self.record.deployment.versions[id].short())).join(", ");
+        if self.options.pruning == Pruning::All {
+            confirm(&format!("Remove the functions of {names}?"))?;
+        }
+        say(&format!("Pruning {names}"));
+
+        self.record.deployment.prune(&ids, SystemTime::now());
+        self.pruned = ids;
+        self.apply_removal()
+    }
+
+    fn apply_removal(&mut self) -> Result<(), Trouble> {
+        self.store()?;
+        let roots = self.roots();
+        roots.providers().into_iter().try_for_each(|provider| roots.apply_all(provider, &BTreeSet::new()))
+    }
+
+    /// Stores the record as far as it is checked, and leaves its files in the folder. Returns what was stored.
+    fn store_before_check(&self) -> Result<Record, Trouble> {
+        let mut stored = self.record.before_check(&self.serving);
+        self.write(&self.serving_files, &stored.deployment)?;
+        self.target.save(&mut stored)?;
+        Ok(stored)
+    }
+
+    fn store(&mut self) -> Result<(), Trouble> {
+        self.record.forget_unused_secrets();
+        self.write(&Files::default(), &self.record.deployment)?;
+        self.target.save(&mut self.record)
+    }
+
+    fn write(&self, files: &Files, deployment: &Deployment) -> Result<(), Trouble> {
+        render::write(files.clone(), deployment, self.target.folder())
+    }
+
+    /// The versions that exist beside those of the release.
+    fn earlier(&self) -> Vec<&Version> {
+        let ids = self.programs.ids();
+        self.record.deployment.live().filter(|version| !ids.contains(&version.id)).collect()
+    }
+
+    fn find(&self, versions: &[&Version], search: Search) -> Result<Found, Trouble> {
+        self.target.agent().find_uses(versions, search)
+    }
+
+    fn has_stores(&self) -> Result<bool, Trouble> {
+        Ok(self.target.agent().ask::<Option<String>>(&Request::FindStore)?.is_some())
+    }
+
+    fn settings(&self) -> File {
+        File::read(&self.programs.workflows[0].settings.text).expect("the settings were checked")
+    }
+
+    fn roots(&self) -> Roots<'_> {
+        Roots { target: self.target, record: &self.record, lost: &self.options.lost }
+    }
+}
