@@ -102,12 +102,14 @@ pub fn build((package, own): (&str, &str), name: &str, out: &Path, settings: &st
     let target = out.join("compiled");
     let folder = target.join("debug");
     fs::create_dir_all(&folder).expect("a folder can be made");
-    fs::write(out.join("jointlambda.toml"), settings).expect("it can be written to");
+    let file = out.join("jointlambda.toml");
+    fs::write(&file, settings).expect("it can be written to");
     let stripped = Command::new("strip").arg("-o").arg(folder.join(name)).arg(&source).status();
     assert!(stripped.is_ok_and(|status| status.success()), "`strip` of binutils is needed");
 
     let mut command = build_command(&workspace(), &target);
     command.args(["--compiled", "--json", "-p", package, "--bin", name, "--out"]).arg(out);
+    command.arg("--settings").arg(file);
     let output = command.output().expect("it starts");
     let (said, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{package}: {said}{errors}");
