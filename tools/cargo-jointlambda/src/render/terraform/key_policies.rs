@@ -37,8 +37,8 @@ pub(crate) struct Language {
     pub(crate) of_functions: fn(&Reached<'_>) -> Vec<Statement>,
     /// What the command needs beyond that.
     pub(crate) of_command: fn(&Reached<'_>) -> Vec<Statement>,
-    /// Allows reading one object.
-    pub(crate) reading: fn(region: &str, bucket: &str, key: &str) -> Statement,
+    /// What the command needs to read one object of the state bucket.
+    pub(crate) reading: fn(region: &str, bucket: &str, key: &str) -> Vec<Statement>,
 }
 
 /// Patterns for a name in all generations of a quorum. With a single `*`, they would also match the stage `qa`.
@@ -96,7 +96,7 @@ pub(crate) fn update(
         } else if let Some(state) =
             parts[0].settings.state_bucket().filter(|state| state.provider == provider)
         {
-            policy.allow([reading(&state.region, &state.bucket, SIGNING_SECRET)]);
+            policy.allow(reading(&state.region, &state.bucket, SIGNING_SECRET));
         }
 
         // Terraform reads the policy of a role itself, and that of a key which a release has made.

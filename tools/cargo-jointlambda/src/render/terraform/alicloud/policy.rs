@@ -106,6 +106,10 @@ fn of_command(Reached { region, deployment, .. }: &Reached<'_>) -> Vec<Statement
     vec![(&["log:GetLogStoreLogs"], logs.collect())]
 }
 
-fn reading(_region: &str, bucket: &str, key: &str) -> Statement {
-    (&["oss:GetObject"], vec![format!("acs:oss:*:*:{bucket}/{key}")])
+/// The command first checks who owns the bucket. Source: <https://www.alibabacloud.com/help/en/oss/developer-reference/getbucketacl>.
+fn reading(_region: &str, bucket: &str, key: &str) -> Vec<Statement> {
+    vec![
+        (&["oss:GetBucketAcl"], vec![format!("acs:oss:*:*:{bucket}")]),
+        (&["oss:GetObject"], vec![format!("acs:oss:*:*:{bucket}/{key}")]),
+    ]
 }

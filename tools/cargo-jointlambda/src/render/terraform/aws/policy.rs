@@ -220,8 +220,9 @@ fn of_command(reached: &Reached<'_>) -> Vec<Statement> {
     logs.into_iter().chain([(&["dynamodb:Scan"][..], tables(reached))]).collect()
 }
 
-fn reading(region: &str, bucket: &str, key: &str) -> Statement {
-    (&["s3:GetObject"], vec![format!("arn:{}:s3:::{bucket}/{key}", Provider::AWS.partition_of(region).name)])
+fn reading(region: &str, bucket: &str, key: &str) -> Vec<Statement> {
+    let partition = Provider::AWS.partition_of(region).name;
+    vec![(&["s3:GetObject"], vec![format!("arn:{partition}:s3:::{bucket}/{key}")])]
 }
 
 /// A table with its index, in all generations.
