@@ -166,12 +166,17 @@ fn folder(args: &BuildArgs, project: &Project) -> PathBuf {
     }
 }
 
-/// A folder keeps its stage without the flag. The stage then has a file of its own, unless the package's file has that stage.
+/// A folder keeps its stage without the flag, unless another file is named. The stage then has a file of its own, unless the
+/// package's file has that stage.
 fn settings_flags(
     args: &BuildArgs,
     project: &Project,
     earlier: &Deployment,
 ) -> Result<SettingsArgs, Trouble> {
+    if args.settings.settings.is_some() {
+        return Ok(args.settings.clone());
+    }
+
     let of_package =
         read_text(&project.root.join(FILE))?.and_then(|text| jointlambda_settings::File::read(&text).ok());
     let of_folder = earlier.owner.as_ref().and_then(|owner| owner.stage.as_deref());

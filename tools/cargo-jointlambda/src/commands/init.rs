@@ -34,7 +34,9 @@ pub(crate) fn run(args: &DeploymentArgs) -> Result<(), Trouble> {
     let described = describe(&project, args)?;
     draft.add_stores(&described, stage)?;
     let providers = Vec::from_iter(described.all_declared().iter().map(|cloud| cloud.provider));
-    draft.add_build(&names::default_platforms(&providers));
+    let mut platforms = names::default_platforms(&providers);
+    platforms.runtime = platforms.runtime.map(|_| args.compile.runtime().into());
+    draft.add_build(&platforms);
     draft.add_state_bucket(&described, stage)?;
 
     let settings = SettingsFile::with_text(&project, &args.settings, draft.text())?;

@@ -140,7 +140,7 @@ impl Described {
             serde_json::from_slice(&output.stdout).map_err(|error| unexpected(error.to_string()))?;
         let is_named = described.deployment.as_ref().is_some_and(|id| id.len() >= SHORT_DIGITS);
         if settings.is_some() && !is_named {
-            return Err(unexpected("it does not say which deployment it is of".to_owned()));
+            return Err(unexpected("it does not say which version it is of".to_owned()));
         }
         Ok(described.into())
     }

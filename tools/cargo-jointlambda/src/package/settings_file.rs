@@ -158,7 +158,9 @@ pub(crate) fn text_to_inherit(project: &Project, args: &SettingsArgs) -> Result<
 pub(crate) fn read_text(path: &Path) -> Result<Option<String>, Trouble> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            Ok(None)
+        }
         Err(error) => Err(failed_to("read", path, &error)),
     }
 }

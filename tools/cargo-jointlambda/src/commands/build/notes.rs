@@ -31,7 +31,8 @@ pub(super) fn all(
 
     notes.extend(left_tables(programs).filter(|_| args.prune || args.prune_stores));
     if settings.content.deploy.is_some() {
-        notes.push("these settings have a `[deploy]`: Terraform by hand does not know the state of `cargo jointlambda deploy`".to_owned());
+        notes.push("these settings have a `[deploy]`, whose state Terraform by hand does not know: use `cargo jointlambda deploy`, or \
+             remove that section".to_owned());
     }
     notes
 }

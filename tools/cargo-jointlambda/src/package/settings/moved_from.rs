@@ -70,7 +70,7 @@ impl Settings {
         toml::from_str::<toml::Table>(&self.text).map_err(|_| {
             let missing = added.iter().map(HomeTable::to_string).collect::<Vec<_>>().join(", ");
             Trouble::new(format!(
-                "`{MOVED_FROM}` in {FILE} lacks the table {missing}, with runs of earlier deployments"
+                "`{MOVED_FROM}` in {FILE} lacks the table {missing}, with runs of earlier versions"
             ))
             .hint(format!("add it, or write the list as `[[{MOVED_FROM}]]` at the end of the file"))
         })?;
@@ -98,7 +98,7 @@ impl Settings {
 /// The section of the file for an old table.
 fn moved_from_section(old: &HomeTable, days: u64) -> String {
     format!(
-        "\n# Runs of earlier deployments are in this table, and their keys are not started again. Remove this when\n\
+        "\n# Runs of earlier versions are in this table, and their keys are not started again. Remove this when\n\
          # their rows have gone: {days} days after the last of them was started.\n{}",
         written(&BTreeMap::from([(MOVED_FROM, [old])]))
     )
