@@ -38,11 +38,11 @@ fn modules(project: &Project) -> Vec<(PathBuf, Value)> {
         project.replace(program, "\"home\": 0", "\"home\": 1");
     }
     project.replace("src/aliyun.json", r#""gpu_gb": 0"#, r#""gpu_gb": 8"#);
-    project.write("jointlambda.toml", SETTINGS);
+    project.set(SETTINGS);
     project.build(&[]);
 
     let is_module = |path: &Path| path.ends_with("main.tf.json");
-    let all = files(&project.path("target/jointlambda/two-seas/aliyun")).into_iter();
+    let all = files(&project.path("deploy/aliyun")).into_iter();
     all.filter(|(path, _)| is_module(path))
         .map(|(path, text)| (path, serde_json::from_slice(&text).expect("a module is JSON")))
         .collect()

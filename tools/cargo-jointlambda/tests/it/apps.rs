@@ -37,7 +37,7 @@ fn the_workflows_of_an_application_share_one_root_and_one_store() {
     with_tides(&project, "aws");
     let report = project.build(&[]);
     assert_eq!((&report["app"], &report["workflows"][1]["workflow"]), (&json!("two_seas"), &json!("tides")));
-    assert!(!report["notes"].to_string().contains("earlier deployments stay"), "{report}");
+    assert!(!report["notes"].to_string().contains("earlier versions stay"), "{report}");
     let both =
         ["functions-01234567-ap-northeast-1", "functions-7777aaaa-ap-northeast-1", "store-ap-northeast-1"];
     assert_eq!(project.modules(), both);
@@ -61,7 +61,7 @@ fn a_parent_gets_the_settings_of_its_child_and_may_invoke_its_sweeper() {
         "\"app\":",
         r#""descendants": ["tides"], "other_sweepers": ["tides-????????-sweeper"], "app":"#,
     );
-    project.write("jointlambda.toml", "[workflows.tides]\ndeadline = \"1h\"\n");
+    project.set("[workflows.tides]\ndeadline = \"1h\"\n");
     project.build(&[]);
     let module = project.json("aws/01234567/main.tf.json");
     let told = module["locals"]["environment"]["cut"]["JOINTLAMBDA_CHILDREN"].as_str().unwrap();
@@ -76,7 +76,7 @@ fn a_server_gets_one_folder_for_an_application() {
     let project = Project::with_server();
     with_tides(&project, "server");
     let settings = "[clouds.AWS]\ndatabase = \"postgres://db/runs\"\n[clouds.ALI]\nsame_as = \"AWS\"\n";
-    project.write("jointlambda.toml", &format!("{settings}[workflows.tide]\ndeadline = \"1h\"\n"));
+    project.set(&format!("{settings}[workflows.tide]\ndeadline = \"1h\"\n"));
     assert!(project.run(&["build", "--profile", "dev"]).error().contains("`[workflows.tide]`"));
     project.replace("jointlambda.toml", "tide", "tides");
     let files = project.build(&[])["files"].to_string();

@@ -4,19 +4,19 @@ use std::{fs, io::Read as _};
 
 use serde_json::{Value, json};
 
-use crate::harness::{Project, files};
+use crate::harness::{Project, SETTINGS, files};
 
-const OUT: &str = "target/jointlambda/two-seas";
+const OUT: &str = "deploy";
 
 #[test]
 fn describe_says_what_would_be_deployed() {
     let project = Project::new();
     let text = project.run(&["describe", "--profile", "dev"]).ok();
-    assert!(text.starts_with("two-seas, deployment 0123456789abcdef, jointlambda 0.1.0\n"), "{text}");
+    assert!(text.starts_with("two-seas, version 01234567, jointlambda 0.1.0\n"), "{text}");
     assert!(text.contains("join       AWS    two-seas-01234567-join     2048 MB  120 s"), "{text}");
     assert!(text.contains("cut        AWS    two-seas-01234567-cut      512 MB   60 s     ALI\n"), "{text}");
     assert!(text.contains("(sweeper)  AWS    two-seas-01234567-sweeper  256 MB"), "{text}");
-    assert!(text.contains("AWS    aws       ap-northeast-1  two-seas  two-seas-"), "{text}");
+    assert!(text.contains("AWS    aws       ap-northeast-1  two-seas  first-bucket"), "{text}");
     assert!(text.contains("note: nothing is deployed on ALI"), "{text}");
 
     let json = project.run(&["describe", "--profile", "dev", "--json"]).json();
@@ -42,14 +42,12 @@ fn build_writes_a_zip_with_the_program_and_a_module() {
     let expected = [
         ".gitignore",
         "aws/01234567/bootstrap.zip",
-        "aws/01234567/deployment.json",
         "aws/01234567/jointlambda.toml",
         "aws/01234567/main.tf.json",
         "aws/command-policy.json",
         "aws/key-policy.json",
         "aws/main.tf.json",
         "aws/store/main.tf.json",
-        "jointlambda.toml",
     ];
     assert_eq!(paths, expected);
 
@@ -64,11 +62,7 @@ fn build_writes_a_zip_with_the_program_and_a_module() {
     let join = &module["resource"]["aws_lambda_function"]["join"];
     assert_eq!(join["memory_size"], 2048);
     assert_eq!(join["timeout"], 120);
-    let settings = fs::read_to_string(project.path(OUT).join("jointlambda.toml")).unwrap();
-    assert!(
-        settings.contains("[clouds.AWS]\nprovider = \"aws\"\nregion = \"ap-northeast-1\"\n"),
-        "{settings}"
-    );
+    assert_eq!(project.read("deploy/aws/01234567/jointlambda.toml"), project.read(SETTINGS));
     assert_eq!(module["locals"]["environment"]["join"]["JOINTLAMBDA_TABLE"], "two-seas");
 }
 
@@ -121,17 +115,20 @@ fn a_dry_run_tells_all_and_does_nothing() {
 }
 
 #[test]
-fn a_schedule_that_only_earlier_deployments_have_gets_a_note() {
+fn a_schedule_that_only_earlier_versions_would_have_is_refused() {
     const SCHEDULED: &str = r#""has_schedule": true, "retention_s""#;
     let project = Project::new();
-    let has_note = |flags: &[&str]| project.build(flags)["notes"].to_string().contains("schedule(off)");
     project.replace("src/aws.json", r#""retention_s""#, SCHEDULED);
-    assert!(!has_note(&[]));
+    project.build(&[]);
+
     project.redefine();
-    assert!(!has_note(&[]));
     project.replace("src/aws.json", SCHEDULED, r#""retention_s""#);
-    assert!(has_note(&[]));
-    assert!(!has_note(&["--prune"]));
+    let ran = project.run(&["build", "--profile", "dev"]);
+    assert!(ran.error().contains("the version 01234567 would keep starting"), "{ran:?}");
+    assert!(ran.error().contains("`schedule(off)`"), "{ran:?}");
+
+    project.build(&["--force"]);
+    project.build(&["--prune"]);
 }
 
 #[test]
@@ -140,7 +137,7 @@ fn deployments_stay_until_they_are_pruned() {
     project.build(&[]);
     project.redefine();
     let report = project.build(&[]);
-    assert!(report["notes"].to_string().contains("earlier deployments stay"), "{report}");
+    assert!(report["notes"].to_string().contains("earlier versions stay"), "{report}");
     let (old, new) = ("functions-01234567-ap-northeast-1", "functions-12345678-ap-northeast-1");
     assert_eq!(project.modules(), [old, new, "store-ap-northeast-1"]);
 
@@ -166,18 +163,17 @@ fn deployments_stay_until_they_are_pruned() {
 }
 
 #[test]
-fn a_build_keeps_the_runtime_of_the_last_one_unless_the_settings_name_another() {
+fn the_settings_choose_the_runtime_unless_the_flag_names_another() {
     let project = Project::with_aliyun();
     let runtime = |flags: &[&str]| {
         project.build(flags);
         project.json("aliyun/01234567/main.tf.json")["resource"]["alicloud_fcv3_function"]["sweeper"]["runtime"].take()
     };
-    assert_eq!(runtime(&["--runtime", "custom.debian12"]), "custom.debian12");
-    assert_eq!(runtime(&[]), "custom.debian12");
-
-    let settings = project.read("jointlambda.toml");
-    project.write("jointlambda.toml", &format!("{settings}\n[build]\nruntime = \"custom.debian11\"\n"));
     assert_eq!(runtime(&[]), "custom.debian11");
+
+    project.set("[build]\nruntime = \"custom.debian12\"\n");
+    assert_eq!(runtime(&[]), "custom.debian12");
+    assert_eq!(runtime(&["--runtime", "custom.debian11"]), "custom.debian11");
 }
 
 #[test]
@@ -195,7 +191,7 @@ fn the_settings_choose_the_processor_whatever_this_machine_has() {
     let project = Project::new();
     let (other, triple) =
         if cfg!(target_arch = "aarch64") { ("x86_64", "x86_64") } else { ("arm64", "aarch64") };
-    project.write("jointlambda.toml", &format!("[build]\narchitecture = \"{other}\"\n"));
+    project.set(&format!("[build]\narchitecture = \"{other}\"\n"));
 
     let command = project.build(&["--dry-run"])["programs"][0]["command"].to_string();
     assert!(command.contains("zigbuild") && command.contains(&format!("--target {triple}-")), "{command}");
@@ -229,28 +225,23 @@ fn a_region_that_is_not_known_is_told_of() {
 #[test]
 fn a_table_moves_beside_the_old_one() {
     let project = Project::new();
-    project.build(&["--bucket", "AWS=first-bucket"]);
-    let settings = format!("{OUT}/jointlambda.toml");
-    project.replace(&settings, "table = \"two-seas\"", "table = \"moved\"");
+    project.build(&[]);
+    project.replace(SETTINGS, "table = \"two-seas\"", "table = \"moved\"");
     project.redeploy();
     let refused = project.run(&["build", "--profile", "dev"]);
     let error = refused.error();
     assert!(
-        error.contains(
-            "uses the bucket `first-bucket`, which is part of the store of the earlier deployment 01234567"
-        ),
+        error.contains("uses the bucket `first-bucket`, which is part of the store of an earlier version"),
         "{error}"
     );
-    project.replace(&settings, "first-bucket", "second-bucket");
-    fs::copy(project.path(&settings), project.path("src/jointlambda.toml")).unwrap();
-    let described = project.run(&["describe", "--profile", "dev", "--out", "src", "--json"]).json();
+    project.replace(SETTINGS, "first-bucket", "second-bucket");
+    let described = project.run(&["describe", "--profile", "dev", "--json"]).json();
     assert_eq!(described["stores"][0]["bucket"], "second-bucket");
-    fs::remove_file(project.path("src/jointlambda.toml")).unwrap();
     let moved = project.build(&[]);
     let note = "run rows move from the table `two-seas` (aws, ap-northeast-1) to `moved` (aws, ap-northeast-1), \
                 where every key is free: jointlambda.toml names the old table as `moved_from`";
     assert!(moved["notes"].to_string().contains(note), "{moved}");
-    let text = fs::read_to_string(project.path(&settings)).unwrap();
+    let text = project.read(SETTINGS);
     let end = "[[moved_from]]\nprovider = \"aws\"\nregion = \"ap-northeast-1\"\ntable = \"two-seas\"\n";
     assert!(text.ends_with(end) && text.contains("19 days after the last of them was started"), "{text}");
     let root = project.json("aws/main.tf.json");
@@ -267,7 +258,7 @@ fn a_table_moves_beside_the_old_one() {
     assert!(!again["notes"].to_string().contains("run rows move"), "it is said once: {again}");
     // After pruning, the new store keeps its name: another name would mean another table.
     let pruned = project.build(&["--prune"])["notes"].to_string();
-    let note = "names the table `two-seas` (aws, ap-northeast-1), which no deployment has any more";
+    let note = "names the table `two-seas` (aws, ap-northeast-1), which no version has any more";
     assert!(pruned.contains(note), "{pruned}");
     let (functions, store) = ("functions-12345678-ap-northeast-1", "store-ap-northeast-1-12345678");
     assert_eq!(
@@ -275,10 +266,10 @@ fn a_table_moves_beside_the_old_one() {
         [functions, "store-ap-northeast-1", store],
         "rows stay until that is asked for"
     );
-    let order = "no deployment uses store-ap-northeast-1: to remove the data, apply with `-var keep_data=false`, then";
+    let order = "no version uses store-ap-northeast-1 on AWS: to remove the data, apply with `-var keep_data=false`, then";
     assert!(pruned.contains(order), "{pruned}");
     let removed = project.build(&["--prune-stores"])["notes"].to_string();
-    assert!(removed.contains("no deployment uses store-ap-northeast-1: Terraform destroys"), "{removed}");
+    assert!(removed.contains("no version uses store-ap-northeast-1 on AWS: Terraform destroys"), "{removed}");
     assert_eq!(project.modules(), [functions, store]);
 }
 
@@ -286,7 +277,6 @@ fn a_table_moves_beside_the_old_one() {
 fn run_rows_move_to_another_provider_and_back() {
     let project = Project::new();
     project.build(&[]);
-    let settings = format!("{OUT}/jointlambda.toml");
     let redeploy = |from: &str, to: &str| {
         for (from, to) in [(from, to), (&from[..8], &to[..8])] {
             project.replace("src/aws.json", from, to);
@@ -295,25 +285,20 @@ fn run_rows_move_to_another_provider_and_back() {
     // The home is now another cloud. No program of the package deploys its table.
     project.replace("src/aws.json", "\"home\": 0", "\"home\": 1");
     redeploy("0123456789abcdef", "123456789abcdef0");
-    project.write(&format!("{OUT}/aliyun/main.tf.json"), "{}");
-    let unused = "any more, and `--prune` removes nothing there";
     let note = project.build(&[])["notes"].to_string();
-    assert!(!note.contains(unused), "{note}");
     assert!(note.contains("run rows move from the table `two-seas` (aws, ap-northeast-1) to `jl-"), "{note}");
-    let count = || fs::read_to_string(project.path(&settings)).unwrap().matches("[[moved_from]]").count();
+    let count = || project.read(SETTINGS).matches("[[moved_from]]").count();
     assert_eq!(count(), 1);
     // From now on, the two clouds are the same one. So the run rows are back in the old table, under another
     // cloud's name.
-    let text = fs::read_to_string(project.path(&settings)).unwrap();
+    let text = project.read(SETTINGS);
     let (start, rest) = (text.find("[clouds.ALI]").unwrap(), text.find("\n# Runs").unwrap());
-    project
-        .write(&settings, &format!("{}[clouds.ALI]\nsame_as = \"AWS\"\n{}", &text[..start], &text[rest..]));
+    project.write(SETTINGS, &format!("{}[clouds.ALI]\nsame_as = \"AWS\"\n{}", &text[..start], &text[rest..]));
     redeploy("123456789abcdef0", "23456789abcdef01");
     let note = project.build(&[])["notes"].to_string();
     assert!(note.contains("` (aliyun, cn-hongkong) to `two-seas` (aws, ap-northeast-1)"), "{note}");
-    assert!(note.contains(unused) && note.contains("/aliyun, and remove that folder"), "{note}");
     assert_eq!(count(), 2);
-    let entry = project.json("aws/23456789/deployment.json");
+    let entry = &project.json(".jointlambda.json")["deployment"]["versions"]["23456789abcdef01"];
     let home = json!({ "provider": "aws", "region": "ap-northeast-1", "table": "two-seas" });
     assert_eq!(entry["home"], home);
 }
@@ -356,12 +341,9 @@ fn rows_stay_as_long_as_an_earlier_deployment_needs_them() {
 #[test]
 fn two_regions_have_a_provider_and_a_module_each() {
     let project = Project::new();
-    project.replace(
-        "src/aws.json",
-        r#""provider": "aliyun", "region": "cn-hongkong""#,
-        r#""provider": "aws", "region": "us-east-1""#,
-    );
-    let report = project.build(&["--bucket", "AWS=asia", "--bucket", "ALI=america"]);
+    project.move_to_virginia();
+    project.replace(SETTINGS, "\"two-seas-objects\"", "\"america\"\nregion = \"us-east-1\"");
+    let report = project.build(&[]);
     assert_eq!(report["stores"][1]["bucket"], "america");
     let root = project.json("aws/main.tf.json");
     assert_eq!(root["provider"]["aws"].as_array().unwrap().len(), 2);
@@ -375,34 +357,6 @@ fn two_regions_have_a_provider_and_a_module_each() {
     assert!(others.contains(r#""region":"us-east-1""#), "{others}");
 }
 
-#[test]
-fn settings_of_the_package_are_used_and_kept() {
-    let project = Project::new();
-    let mine = "# mine\n[clouds.AWS]\nprovider = \"aws\"\nregion = \"ap-northeast-1\"\ntable = \"my-table\"\nbucket = \"my-bucket\"\n";
-    project.write("jointlambda.toml", mine);
-    let report = project.build(&[]);
-    assert_eq!(report["stores"][0]["bucket"], "my-bucket");
-    assert!(project.read("jointlambda.toml").starts_with(mine));
-    // Changes that the user makes to the written file stay as well.
-    let path = format!("{OUT}/jointlambda.toml");
-    project.replace(&path, "my-table", "other-table");
-    let report = project.build(&[]);
-    assert_eq!(report["stores"][0]["table"], "other-table");
-}
-
-#[test]
-fn settings_that_are_in_the_output_folder_are_added_to() {
-    let project = Project::new();
-    project.write(&format!("{OUT}/jointlambda.toml"), ONE_ACCOUNT);
-    let report = project.build(&[]);
-    let settings = fs::read_to_string(project.path(OUT).join("jointlambda.toml")).unwrap();
-    assert!(settings.starts_with(ONE_ACCOUNT) && settings.contains("[clouds.AWS]\n"), "{settings}");
-    assert!(report["notes"].to_string().contains("the cloud `ALI` is the same as `AWS`"), "{report}");
-    let all = project.build(&[]);
-    let kept = all["files"].as_array().unwrap().iter().all(|file| file["action"] == "keep");
-    assert!(kept, "nothing is left to do: {all}");
-}
-
 /// Settings for a user who has only an account on AWS.
 const ONE_ACCOUNT: &str = "[clouds.ALI]\nsame_as = \"AWS\"\n";
 
@@ -413,7 +367,7 @@ fn one_account_is_enough_for_two_clouds() {
     fs::remove_file(project.path(".cargo/config.toml")).unwrap();
     let only_there = r#""name": "two-seas-01234567-join", "memory_mb": 2048, "timeout_s": 120, "gpu_gb": 0, "cpu_milli": 0, "clouds": ["AWS"]"#;
     project.replace("src/aws.json", only_there, &only_there.replace("AWS", "ALI"));
-    project.write("jointlambda.toml", ONE_ACCOUNT);
+    project.set(ONE_ACCOUNT);
     let report = project.build(&[]);
     let placed: Vec<_> = report["functions"]
         .as_array()
@@ -432,8 +386,6 @@ fn one_account_is_enough_for_two_clouds() {
     let environment = &module["locals"]["environment"]["join"];
     assert_eq!(environment["JOINTLAMBDA_CLOUD"], "AWS");
     assert_eq!(environment["JOINTLAMBDA_CLOUDS"], r#"{"ALI":{"same_as":"AWS"}}"#);
-    let settings = fs::read_to_string(project.path(OUT).join("jointlambda.toml")).unwrap();
-    assert!(settings.starts_with(ONE_ACCOUNT) && settings.contains("[clouds.AWS]\n"), "{settings}");
     assert!(!project.path(OUT).join("aliyun").exists());
     let text = project.run(&["describe", "--profile", "dev"]).ok();
     assert!(text.contains("note: the cloud `ALI` is the same as `AWS`"), "{text}");

@@ -2,12 +2,14 @@
 
 use serde_json::{Value, json};
 
-use crate::{alicloud, first_apply::check_order, harness::Project};
+use crate::{
+    alicloud,
+    first_apply::check_order,
+    harness::{Project, SETTINGS},
+};
 
 const FUNCTION: &str =
     r#""events": { "name": "two-seas-from-events", "memory_mb": 256, "timeout_s": 30 }, "retention_s""#;
-/// The copy of the settings, which counts once it is edited.
-const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
 const UPLOADS: &str = "[events.clips]\nbucket = 'clips'\nprefix = 'in/'\n";
 const QUEUE: &str = "arn:aws:sqs:ap-northeast-1:111122223333:readings";
 
@@ -18,7 +20,7 @@ fn with_events(home: usize, settings: &str) -> Project {
         project.replace(program, "\"retention_s\"", FUNCTION);
         project.replace(program, "\"home\": 0", &format!("\"home\": {home}"));
     }
-    project.write("jointlambda.toml", settings);
+    project.set(settings);
     project
 }
 
@@ -181,13 +183,13 @@ fn a_source_that_cannot_work_is_refused() {
         (queue(&QUEUE.replace("ap-northeast-1", "us-east-1")), "its own region"),
         ("[events.in]\npattern = '{\"source\": \"shop\"}'\n".to_owned(), "needs a list"),
     ] {
-        project.write("jointlambda.toml", &settings);
+        project.set(&settings);
         let ran = project.run(&["build"]);
         assert!(ran.error().contains(cause), "{settings}: {ran:?}");
     }
 
     let without_events = Project::new();
-    without_events.write("jointlambda.toml", UPLOADS);
+    without_events.set(UPLOADS);
     assert!(without_events.run(&["build"]).error().contains("write `events`"));
 }
 
@@ -196,7 +198,7 @@ fn a_pattern_that_may_match_uploads_needs_feeds_itself() {
     let project = with_events(0, "");
     project.build(&[]);
 
-    let built = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+    let built = project.read(SETTINGS);
     let build = |pattern: &Value, more: &str| {
         project.write(SETTINGS, &format!("{built}\n[events.in]\npattern = '{pattern}'\n{more}"));
         project.run(&["build"])
@@ -250,7 +252,7 @@ fn open_runs_can_read_the_uploads_of_an_earlier_section_until_it_is_pruned() {
     for (home, (top, pointer)) in policies.into_iter().enumerate() {
         let project = with_events(home, UPLOADS);
         project.build(&[]);
-        let built = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+        let built = project.read(SETTINGS);
 
         // The effects of the statements that name the first prefix.
         let effects_after = |sections: &str, flags: &[&str]| {
@@ -297,7 +299,7 @@ fn a_section_does_not_take_over_the_source_of_another_unless_it_is_forced() {
     for home in [0, 1] {
         let project = with_events(home, UPLOADS);
         project.build(&[]);
-        let built = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+        let built = project.read(SETTINGS);
         let change = |sections: &str| project.write(SETTINGS, &built.replace(UPLOADS, sections));
 
         for sections in [&renamed, &renamed.replace("in/", "in/raw/"), &swapped, &split] {

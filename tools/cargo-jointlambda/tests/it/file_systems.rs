@@ -2,9 +2,11 @@
 
 use serde_json::json;
 
-use crate::{harness::Project, schema::check_all};
+use crate::{
+    harness::{Project, SETTINGS},
+    schema::check_all,
+};
 
-const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
 const LAYER: &str = "arn:aws:lambda:ap-northeast-1:111122223333:layer:ffmpeg:3";
 const EFS: &str = "arn:aws:elasticfilesystem:ap-northeast-1:111122223333:access-point/fsap-0123456789abcdef0";
 
@@ -12,7 +14,7 @@ const EFS: &str = "arn:aws:elasticfilesystem:ap-northeast-1:111122223333:access-
 fn fused(project: &Project) -> impl Fn(&str) {
     project.replace("src/aws.json", r#""function": "cut","#, r#""function": "cut", "also_runs": ["join"],"#);
     project.build(&[]);
-    let settings = std::fs::read_to_string(project.path(SETTINGS)).unwrap();
+    let settings = project.read(SETTINGS);
     move |more| project.write(SETTINGS, &format!("{settings}\n{more}\n"))
 }
 
@@ -29,7 +31,7 @@ fn they_reach_each_process_of_a_function_in_each_release() {
     }
     project.build(&[]);
     for (top, provider) in [("aws", "aws"), ("aliyun", "alicloud")] {
-        check_all(&project.path("target/jointlambda/two-seas").join(top), provider);
+        check_all(&project.path("deploy").join(top), provider);
     }
     let module = project.json("aws/12345678/main.tf.json");
     let functions = &module["resource"]["aws_lambda_function"];
@@ -86,8 +88,9 @@ fn what_a_platform_would_refuse_is_named() {
 #[test]
 fn they_may_be_the_first_settings_of_a_package_whose_later_edits_count() {
     let project = Project::new();
-    project.write("jointlambda.toml", "[clouds.AWS.functions.join]\ndisk = 2048\n");
-    assert!(!project.build(&[])["notes"].to_string().contains("is not used"));
+    project.write(SETTINGS, "[build]\n[clouds.AWS.functions.join]\ndisk = 2048\n");
+    project.init(&[]);
+    project.build(&[]);
     let join = &project.json("aws/01234567/main.tf.json")["resource"]["aws_lambda_function"]["join"];
     assert_eq!(join["ephemeral_storage"][0]["size"], 2048);
 
@@ -95,9 +98,4 @@ fn they_may_be_the_first_settings_of_a_package_whose_later_edits_count() {
     project.build(&[]);
     let join = &project.json("aws/01234567/main.tf.json")["resource"]["aws_lambda_function"]["join"];
     assert_eq!(join["ephemeral_storage"][0]["size"], 4096);
-
-    // Once the copy has an edit of its own, only the copy counts.
-    project.replace("target/jointlambda/two-seas/jointlambda.toml", "4096", "1024");
-    let notes = project.build(&[])["notes"].to_string();
-    assert!(notes.contains("`clouds.AWS.functions.join.disk` in jointlambda.toml is not used"), "{notes}");
 }

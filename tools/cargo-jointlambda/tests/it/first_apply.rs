@@ -52,7 +52,7 @@ pub(crate) fn check_order(module: &Value) -> usize {
 }
 
 fn documents(project: &Project, folder: &str, provider: &str) -> [Value; 3] {
-    let all = check_all(&project.path("target/jointlambda/two-seas").join(folder), provider);
+    let all = check_all(&project.path("deploy").join(folder), provider);
     all.into_iter()
         .map(|(_, document)| document)
         .collect::<Vec<_>>()
@@ -63,7 +63,7 @@ fn documents(project: &Project, folder: &str, provider: &str) -> [Value; 3] {
 #[test]
 fn both_clouds_get_what_a_month_of_changes_needs() {
     let project = Project::with_aliyun();
-    project.write("jointlambda.toml", "[clouds.ALI]\ntable = \"Payments/rows\"\nbucket = \"cup\"\n");
+    project.set("[clouds.ALI]\ntable = \"Payments/rows\"\nbucket = \"cup\"\n");
     project.replace("src/aws.json", "2048", "4096");
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("`join` has 4096 MB: a new AWS account allows 3008"), "{notes}");
@@ -118,8 +118,8 @@ fn own_policies_are_attached_by_name_unless_a_deployment_has_them_by_position() 
     let counted =
         json!({ "count": "${length(var.policy_arns)}", "policy_arn": "${var.policy_arns[count.index]}" });
     module["resource"]["aws_iam_role_policy_attachment"]["own"] = counted.clone();
-    fs::write(project.path("target/jointlambda/two-seas/aws/01234567/main.tf.json"), module.to_string())
-        .unwrap();
+    fs::write(project.path("deploy/aws/01234567/main.tf.json"), module.to_string()).unwrap();
+    project.record_as_earlier_release();
     project.build(&["--overwrite"]);
     assert_eq!(own(&project.json("aws/01234567/main.tf.json")), counted);
 }
@@ -130,10 +130,7 @@ fn a_gpu_is_a_whole_card() {
     project.replace("src/aliyun.json", r#""gpu_gb": 0"#, r#""gpu_gb": 20"#);
     let ran = project.run(&["build", "--profile", "dev"]);
     assert!(ran.error().contains("`cut` needs 20 GB of a GPU; the card fc.gpu.tesla.1 has 16"), "{ran:?}");
-    project.write(
-        "jointlambda.toml",
-        "[clouds.ALI]\ntable = \"ins/rows\"\nbucket = \"cup\"\ngpu_type = \"fc.gpu.ampere.1\"\n",
-    );
+    project.set("[clouds.ALI]\ntable = \"ins/rows\"\nbucket = \"cup\"\ngpu_type = \"fc.gpu.ampere.1\"\n");
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("`cut` needs 20 GB of a GPU, and is billed for a whole card of 24"), "{notes}");
     assert!(notes.contains("quota for fc.gpu.ampere.1 on demand is 3 in each region"), "{notes}");
@@ -180,9 +177,7 @@ fn a_custom_domain_in_mainland_china_gets_a_note_about_the_upload() {
     for file in ["src/aws.json", "src/aliyun.json"] {
         project.replace(file, "cn-hongkong", "cn-hangzhou");
     }
-    project.write(
-        "jointlambda.toml",
-        "[clouds.ALI]\ntable = \"ins/rows\"\nbucket = \"cup\"\nobject_endpoint = \"https://cup.example.org\"\n",
+    project.set("[clouds.ALI]\ntable = \"ins/rows\"\nbucket = \"cup\"\nobject_endpoint = \"https://cup.example.org\"\n",
     );
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("oss-cn-hangzhou-internal.aliyuncs.com"), "{notes}");
@@ -196,7 +191,6 @@ fn what_a_region_may_lack_is_noted() {
     project.replace("src/aws.json", "\"retention_s\"", http);
     assert!(!project.build(&["--out", "tokyo"])["notes"].to_string().contains("Lambda may have no"));
     project.replace("src/aws.json", "ap-northeast-1", "ap-southeast-6");
-    project.replace("jointlambda.toml", "ap-northeast-1", "ap-southeast-6");
     let notes = project.build(&[])["notes"].to_string();
     assert!(
         notes.contains("no function URLs in ap-southeast-6") && notes.contains("without_recursion_config"),

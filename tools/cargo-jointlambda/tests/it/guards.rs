@@ -8,7 +8,7 @@ use std::fs;
 use jointlambda_test_support::terraform::Terraform;
 use serde_json::{Map, Value, json};
 
-use crate::harness::Project;
+use crate::harness::{Project, SETTINGS};
 
 const PROVIDERS: [&str; 2] = ["aws", "aliyun"];
 const WITHOUT_KEYS: &str = "-var=require_cloud_keys=false";
@@ -74,10 +74,12 @@ fn terraform_refuses_to_replace_a_store_unless_its_data_is_given_up() {
     for (provider, flags) in [("aws", &[][..]), ("aliyun", &[]), ("aws", &["--module"])] {
         let account = Account::new(provider);
         let deployed = Project::with_aliyun();
-        let buckets = ["--bucket", "AWS=deployed", "--bucket", "ALI=deployed"];
-        account.apply(&deployed, &[flags, &buckets].concat());
+        for bucket in ["first-bucket", "two-seas-objects"] {
+            deployed.replace(SETTINGS, bucket, "deployed");
+        }
+        account.apply(&deployed, flags);
 
-        // Nobody has committed the names, so this checkout makes up others.
+        // Nobody has committed the names or the output folder, and this checkout has other names.
         let terraform = account.take(&Project::with_aliyun(), flags);
 
         let error = refusal(&terraform, &["plan", WITHOUT_KEYS]);
@@ -95,7 +97,6 @@ fn terraform_removes_a_version_only_after_it_was_pruned() {
 
         // This checkout has the names, but not the output folder.
         let fresh = Project::with_aliyun();
-        fresh.write("jointlambda.toml", &project.read("jointlambda.toml"));
         release(&fresh);
 
         let error = refusal(&account.take(&fresh, &[]), &["plan", WITHOUT_KEYS]);
@@ -106,16 +107,13 @@ fn terraform_removes_a_version_only_after_it_was_pruned() {
 
         // This checkout is from before the release.
         let outdated = Project::with_aliyun();
-        outdated.write("jointlambda.toml", &project.read("jointlambda.toml"));
         let error = refusal(&account.take(&outdated, &[]), &["plan", WITHOUT_KEYS]);
         assert!(error.contains("the-output-folder-must-have-functions-12345678"), "{error}");
 
         // This checkout has the root of the release, but not the new version's folder.
         let partial = Project::with_aliyun();
-        let root = format!("target/jointlambda/two-seas/{provider}/main.tf.json");
-        for file in ["jointlambda.toml", &root] {
-            partial.write(file, &project.read(file));
-        }
+        let root = format!("deploy/{provider}/main.tf.json");
+        partial.write(&root, &project.read(&root));
         let error = refusal(&account.take(&partial, &["--overwrite"]), &["plan", WITHOUT_KEYS]);
         assert!(error.contains("the-output-folder-must-have-functions-12345678"), "{error}");
 
@@ -178,7 +176,8 @@ fn terraform_asks_for_no_keys_in_a_folder_of_an_earlier_release() {
 
     let mut root = project.json("aws/main.tf.json");
     root["variable"].as_object_mut().unwrap().remove("require_cloud_keys");
-    project.write("target/jointlambda/two-seas/aws/main.tf.json", &root.to_string());
+    project.write("deploy/aws/main.tf.json", &root.to_string());
+    project.record_as_earlier_release();
     project.build(&["--overwrite"]);
 
     let account = Account::new("aws");

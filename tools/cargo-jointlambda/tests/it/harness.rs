@@ -6,11 +6,19 @@ use std::{
     process::Command,
 };
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 const TOOL: &str = env!("CARGO_BIN_EXE_cargo-jointlambda");
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixture");
+
+/// The settings of the package.
+pub(crate) const SETTINGS: &str = "jointlambda.toml";
+/// The names that a project has for each cloud, unless a test gives others.
+const NAMES: [(&str, &str); 2] = [
+    ("AWS", "table = \"two-seas\"\nbucket = \"first-bucket\"\n"),
+    ("ALI", "table = \"jl-seas/two_seas\"\nbucket = \"two-seas-objects\"\n"),
+];
 
 /// A copy of the fixture, which a test may change.
 pub(crate) struct Project {
@@ -29,7 +37,10 @@ impl Project {
     pub(crate) fn new() -> Self {
         let dir = tempfile::tempdir().expect("a directory");
         copy(Path::new(FIXTURE), dir.path());
-        Project { dir }
+
+        let project = Project { dir };
+        project.set("");
+        project
     }
 
     /// Adds a program for Alibaba Cloud. Its platform has an older glibc than the machines that run the
@@ -84,6 +95,43 @@ impl Project {
         fs::write(path, text).expect("it can be written");
     }
 
+    /// Writes the settings, with names for the clouds that lack them.
+    pub(crate) fn set(&self, text: &str) {
+        let written: toml::Table = text.parse().expect("it is TOML");
+        let is_named = |cloud: &str| {
+            let section = written.get("clouds").and_then(|clouds| clouds.get(cloud));
+            section
+                .is_some_and(|own| ["table", "database", "same_as"].iter().any(|key| own.get(key).is_some()))
+        };
+
+        let missing = NAMES.iter().filter(|(cloud, _)| !is_named(cloud));
+        let sections =
+            String::from_iter(missing.map(|(cloud, names)| format!("\n[clouds.{cloud}]\n{names}")));
+        self.write(SETTINGS, &format!("{text}{sections}"));
+    }
+
+    /// Removes the settings, so that the package is as before its `init`.
+    pub(crate) fn without_settings(self) -> Self {
+        fs::remove_file(self.path(SETTINGS)).expect("it is there");
+        self
+    }
+
+    /// Gives the cloud `AWS` another table and another bucket.
+    pub(crate) fn move_table(&self) {
+        self.replace(SETTINGS, "table = \"two-seas\"", "table = \"moved\"");
+        self.replace(SETTINGS, "first-bucket", "second-bucket");
+    }
+
+    /// Puts the cloud `ALI` into a second region of AWS.
+    pub(crate) fn move_to_virginia(&self) {
+        self.replace(
+            "src/aws.json",
+            r#""provider": "aliyun", "region": "cn-hongkong""#,
+            r#""provider": "aws", "region": "us-east-1""#,
+        );
+        self.replace(SETTINGS, "jl-seas/two_seas", "two-seas");
+    }
+
     /// Gives the function `cut` the key `image`, and the package its Python files.
     pub(crate) fn with_python(self) -> Self {
         for described in ["src/aws.json", "src/aliyun.json", "src/server.json"] {
@@ -97,21 +145,40 @@ impl Project {
         self
     }
 
-    /// Changes the workflow's definition: it gets another hash, and so another deployment.
+    /// Changes the workflow's definition: it gets another hash, and so another version.
     pub(crate) fn redefine(&self) {
         self.replace("src/aws.json", "18364758544493064720", "17134975606245761280");
         self.redeploy();
     }
 
-    /// Makes another deployment of the same definition: its functions get other names.
+    /// Makes another version of the same definition: its functions get other names.
     pub(crate) fn redeploy(&self) {
         self.replace("src/aws.json", "0123456789abcdef", "123456789abcdef0");
         self.replace("src/aws.json", "two-seas-01234567", "two-seas-12345678");
     }
 
+    /// Gives the output folder of a first build the records that earlier releases wrote, so that the next build imports it.
+    pub(crate) fn record_as_earlier_release(&self) {
+        let manifest = json!({ "written": self.json(".jointlambda.json")["files"] });
+        self.write("deploy/.jointlambda.json", &manifest.to_string());
+
+        let call = self.json("aws/main.tf.json")["module"]["functions-01234567-ap-northeast-1"].take();
+        let entry = json!({
+            "deployment": "0123456789abcdef",
+            "definition": "fedcba9876543210",
+            "regions": { "ap-northeast-1": { "functions": call } },
+        });
+        self.write("deploy/aws/01234567/deployment.json", &entry.to_string());
+    }
+
     /// Runs `cargo jointlambda`, as cargo would call it.
     pub(crate) fn run(&self, args: &[&str]) -> Ran {
         run_in(self.dir.path(), args)
+    }
+
+    /// Runs `init`, and returns what it prints.
+    pub(crate) fn init(&self, args: &[&str]) -> String {
+        self.run(&[&["init"], args].concat()).ok()
     }
 
     /// Runs `build` with the dev profile, and returns its report.
@@ -123,8 +190,8 @@ impl Project {
     pub(crate) fn modules(&self) -> Vec<String> {
         let root = self.json("aws/main.tf.json");
         let is_pruned = |call: &Value| {
-            let folder = self.path("target/jointlambda/two-seas/aws").join(call["source"].as_str().unwrap());
-            folder.join("pruned.json").exists()
+            let module = self.json(&format!("aws/{}/main.tf.json", call["source"].as_str().unwrap()));
+            module["resource"].as_object().unwrap().keys().eq(["aws_cloudwatch_log_group"])
         };
 
         let calls = root["module"].as_object().expect("it has modules").iter();
@@ -133,7 +200,7 @@ impl Project {
 
     /// A file below the output directory, as JSON.
     pub(crate) fn json(&self, path: &str) -> Value {
-        let path = self.path("target/jointlambda/two-seas").join(path);
+        let path = self.path("deploy").join(path);
         let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         serde_json::from_str(&text).expect("it is JSON")
     }

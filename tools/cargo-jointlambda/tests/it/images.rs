@@ -7,11 +7,11 @@ use std::{
 };
 
 use crate::{
-    harness::{Project, files},
+    harness::{Project, SETTINGS, files},
     schema::check_all,
 };
 
-const OUT: &str = "target/jointlambda/two-seas";
+const OUT: &str = "deploy";
 
 /// Checks that the Dockerfile of a folder copies only what is there, and starts a binary beside the Python files.
 fn check_dockerfile(folder: &Path) -> String {
@@ -126,7 +126,7 @@ fn a_file_that_becomes_executable_makes_another_image() {
 fn workers_get_the_python_files_beside_their_binary() {
     let project = Project::with_server().with_python();
     let settings = "image.base = 'example.com/torch:2'\nclouds.AWS.database = 'postgres://db/runs'\nclouds.ALI.same_as = 'AWS'";
-    project.write("jointlambda.toml", settings);
+    project.set(settings);
     project.build(&[]);
     let folder = project.path(OUT).join("server/01234567");
     assert!(check_dockerfile(&folder).contains("\nFROM example.com/torch:2\n"));
@@ -148,10 +148,9 @@ fn workers_get_the_python_files_beside_their_binary() {
 fn what_an_image_cannot_have_is_named() {
     let project = Project::new().with_python();
     project.build(&[]);
-    let path = format!("{OUT}/jointlambda.toml");
-    let settings = fs::read_to_string(project.path(&path)).unwrap();
+    let settings = project.read(SETTINGS);
     let refused = |more: &str, expected: &str| {
-        project.write(&path, &format!("{settings}\n{more}\n"));
+        project.write(SETTINGS, &format!("{settings}\n{more}\n"));
         let ran = project.run(&["build", "--profile", "dev"]);
         assert!(ran.error().contains(expected), "{ran:?}");
     };

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::harness::{Project, run_in};
+use crate::harness::{Project, SETTINGS, run_in};
 
 fn refused(project: &Project, args: &[&str]) -> String {
     project.run(&[&["build", "--profile", "dev"], args].concat()).error().to_owned()
@@ -82,6 +82,7 @@ fn a_program_that_does_not_compile_or_does_not_describe_itself() {
 #[test]
 fn a_program_that_the_platform_cannot_run() {
     let project = Project::new();
+    project.init(&["--stage", "dev"]);
     project.build(&[]);
     let path = project.path("target/debug/two-seas-aws");
     let mut program = fs::read(&path).unwrap();
@@ -90,12 +91,12 @@ fn a_program_that_the_platform_cannot_run() {
     let at = program.windows(newest.len()).position(|window| window == newest).expect("it needs glibc 2.34");
     program[at..at + newest.len()].copy_from_slice(b"GLIBC_2.99\0");
     fs::write(&path, &program).unwrap();
-    let error = refused(&project, &["--out", "deploy", "--stage", "dev"]);
+    let error = refused(&project, &["--out", "other", "--stage", "dev"]);
     assert!(
         error.contains("`two-seas-aws` needs glibc 2.99, and AWS Lambda (provided.al2023) has 2.34"),
         "{error}"
     );
-    assert!(error.contains(" --out deploy --stage dev --zigbuild`"), "{error}");
+    assert!(error.contains(" --out other --stage dev --zigbuild`"), "{error}");
     program[18..20].copy_from_slice(&243_u16.to_le_bytes());
     fs::write(&path, &program).unwrap();
     assert!(refused(&project, &[]).contains("a processor that AWS Lambda does not have"));
@@ -111,30 +112,33 @@ fn a_function_that_the_platform_does_not_take() {
 #[test]
 fn an_output_directory_that_is_not_ours() {
     let project = Project::new();
-    project.write("deploy/aws/main.tf.json", "{}");
-    let error = refused(&project, &["--out", "deploy"]);
+    project.write("theirs/aws/main.tf.json", "{}");
+    let error = refused(&project, &["--out", "theirs"]);
     assert!(error.contains("aws/main.tf.json is there, and was not written by this tool"), "{error}");
-    assert!(!project.path("deploy/jointlambda.toml").exists(), "nothing is written");
+    assert!(!project.path("theirs/aws/store").exists(), "nothing is written");
     let error = refused(&project, &["--out", "Cargo.toml/deploy"]);
-    assert!(error.contains("cannot write") || error.contains("failed to read"), "{error}");
+    assert!(error.contains("cannot write"), "{error}");
     assert!(error.contains("`--out`"), "{error}");
 
     project.build(&[]);
-    project.replace("target/jointlambda/two-seas/aws/main.tf.json", "30", "7");
+    project.replace("deploy/aws/main.tf.json", "30", "7");
     let error = refused(&project, &[]);
     assert!(error.contains("was changed after it was written"), "{error}");
     project.build(&["--overwrite"]);
 }
 
 #[test]
-fn a_bucket_that_is_set_otherwise() {
+fn a_bucket_that_differs_from_the_deployed_one() {
     let project = Project::new();
-    let error = refused(&project, &["--bucket", "some-bucket"]);
-    assert!(error.contains("does not say of which cloud"), "{error}");
-    project.build(&["--bucket", "AWS=some-bucket"]);
-    let error = refused(&project, &["--bucket", "AWS=other-bucket"]);
-    assert!(error.contains("the bucket of `AWS` is set to `some-bucket`"), "{error}");
-    let ran = project.run(&["describe", "--profile", "dev", "--cloud", "GCP"]);
+    project.build(&[]);
+    project.replace(SETTINGS, "first-bucket", "other-bucket");
+    let error = refused(&project, &[]);
+    assert!(error.contains("has the bucket `other-bucket`, and this version has `first-bucket`"), "{error}");
+}
+
+#[test]
+fn a_cloud_that_the_workflow_lacks() {
+    let ran = Project::new().run(&["describe", "--profile", "dev", "--cloud", "GCP"]);
     assert!(ran.error().contains("hint: pass one of `AWS`, `ALI`"), "{ran:?}");
 }
 
@@ -152,7 +156,7 @@ fn a_program_that_only_one_platform_can_run() {
         error.contains("run it with 2.36: `cargo jointlambda build --profile dev --runtime custom.debian12`")
     );
     project.build(&["--runtime", "custom.debian12"]);
-    let module = project.path("target/jointlambda/two-seas/aliyun/01234567/main.tf.json");
+    let module = project.path("deploy/aliyun/01234567/main.tf.json");
     let module = fs::read_to_string(module).unwrap();
     assert!(module.contains(r#""runtime": "custom.debian12""#) && !module.contains("debian11"), "{module}");
 }
@@ -179,7 +183,7 @@ fn programs_that_disagree() {
 fn a_cloud_that_cannot_be_another() {
     let project = Project::new();
     let same = |text: &str| {
-        project.write("jointlambda.toml", text);
+        project.set(text);
         refused(&project, &[])
     };
     let error = same("[clouds.ALI]\nsame_as = \"GCP\"\n");

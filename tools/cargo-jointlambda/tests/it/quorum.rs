@@ -2,9 +2,12 @@
 
 use serde_json::Value;
 
-use crate::{harness::Project, schema::check_all};
+use crate::{
+    harness::{Project, SETTINGS},
+    schema::check_all,
+};
 
-const OUT: &str = "target/jointlambda/two-seas";
+const OUT: &str = "deploy";
 const CLOUDS: &str =
     "clouds.AWS = { table = 'tab', bucket = 'bkt' }\nclouds.ALI = { table = 'ins/tab', bucket = 'cup' }\n";
 const QUORUM: &str =
@@ -12,19 +15,19 @@ const QUORUM: &str =
 
 #[test]
 fn each_generation_gets_its_own_stores_beside_the_earlier_ones() {
-    let (project, settings) = (Project::with_aliyun(), format!("{OUT}/jointlambda.toml"));
+    let project = Project::with_aliyun();
     let in_both = |from: &str, to: &str| {
         ["aws", "aliyun"].map(|provider| project.replace(&format!("src/{provider}.json"), from, to))
     };
-    project.write(&settings, CLOUDS);
+    project.write(SETTINGS, CLOUDS);
     project.build(&[]);
-    project.write(&settings, &format!("{CLOUDS}{QUORUM}"));
+    project.write(SETTINGS, &format!("{CLOUDS}{QUORUM}"));
     in_both("01234567", "aaaa1111");
     assert!(project.run(&["build", "--profile", "dev"]).error().contains("where the spare `SPARE` is"));
     in_both("[\"aws\", \"aliyun\"]", "[\"aws\", \"aliyun\", \"server\"]");
     let notes = project.build(&[])["notes"].to_string();
     assert!(notes.contains("`quorum init`") && notes.contains("a run waits at `join`"), "{notes}");
-    project.replace(&settings, "quorum.stores", "quorum.generation = 2\nquorum.stores");
+    project.replace(SETTINGS, "quorum.stores", "quorum.generation = 2\nquorum.stores");
     in_both("aaaa1111", "bbbb2222");
     project.build(&[]);
 
@@ -48,8 +51,7 @@ fn each_generation_gets_its_own_stores_beside_the_earlier_ones() {
     let told = &functions["locals"]["environment"]["cut"];
     assert!(told["JOINTLAMBDA_TABLE"] == "tab" && told["JOINTLAMBDA_QUORUM"].is_string(), "{told}");
     assert!(functions["resource"]["aws_cloudwatch_metric_alarm"]["store-down"].is_object());
-    let file =
-        jointlambda_settings::File::read(&std::fs::read_to_string(project.path(&settings)).unwrap()).unwrap();
+    let file = jointlambda_settings::File::read(&project.read(SETTINGS)).unwrap();
     assert_eq!(file.moved_from.iter().map(|old| old.generation).collect::<Vec<_>>(), [None, Some(1)]);
     for (folder, provider) in [("aws", "aws"), ("aliyun", "alicloud")] {
         check_all(&project.path(OUT).join(folder), provider);

@@ -4,51 +4,48 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::harness::Project;
+use crate::harness::{Project, SETTINGS};
 
 #[test]
-fn prune_asks_each_deployment_in_its_own_table_and_refuses_if_it_cannot_tell() {
+fn prune_asks_each_version_in_its_own_table_and_refuses_if_it_cannot_tell() {
     let project = Project::new();
-    project.build(&["--bucket", "AWS=first-bucket"]);
-    let settings = "target/jointlambda/two-seas/jointlambda.toml";
-    project.replace(settings, "table = \"two-seas\"", "table = \"moved\"");
-    project.replace(settings, "first-bucket", "second-bucket");
+    project.build(&[]);
+    project.move_table();
     project.redeploy();
     project.build(&[]);
-    let old = "target/jointlambda/two-seas/aws/01234567";
-    assert!(
-        fs::read_to_string(project.path(&format!("{old}/jointlambda.toml")))
-            .unwrap()
-            .contains("first-bucket")
-    );
-    let refusal = |obstacle: &str| {
-        project.write("obstacle.json", obstacle);
+    let old = "deploy/aws/01234567";
+    assert!(project.read(&format!("{old}/jointlambda.toml")).contains("first-bucket"));
+
+    let refusal = |uses: &str| {
+        project.write("uses.json", uses);
         let ran = project.run(&["build", "--profile", "dev", "--prune"]);
         assert!(project.path(old).join("bootstrap.zip").exists());
         ran.error().to_owned()
     };
-    assert!(
-        refusal("").contains("cannot tell whether open runs need the earlier deployments: no credentials")
-    );
-    let asked: Value = serde_json::from_slice(&fs::read(project.path("pruned.json")).unwrap()).unwrap();
+    assert!(refusal("").contains("cannot tell whether runs need the earlier versions: no credentials"));
+    let asked: Value = serde_json::from_str(&project.read("asked.json")).unwrap();
+    let place = &asked[0]["place"];
     assert_eq!(
-        (&asked[0]["deployment"], &asked[0]["home"]["table"]),
+        (&place["deployment"], &place["home"]["table"]),
         (&json!("0123456789abcdef"), &json!("two-seas"))
     );
-    for (obstacle, expected) in [
-        (
-            json!({ "OpenRun": { "name": "aws/01234567", "key": "k" } }),
-            "`k` needs the earlier deployment aws/01234567",
-        ),
-        (
-            json!({ "NotDeployed": { "workflow": "w", "why": "it is missing" } }),
-            "deploy without `--prune` first",
-        ),
-        (json!({ "Workers": { "name": "aws/01234567" } }), "stop them first"),
-        (json!({ "Tickets": { "workflow": "w", "key": "k" } }), "public URL"),
+
+    for (key, value, expected) in [
+        ("open_run", json!("k"), "the earlier version 01234567 is needed: the run `k` is open"),
+        ("failed_run", json!("k"), "the run `k` can be redriven"),
+        ("has_workers", json!(true), "its workers still run"),
+        ("run_with_tickets", json!("k"), "tickets with its URL"),
+        ("schedule", json!("w"), "the scheduled runs of `w`"),
     ] {
-        assert!(refusal(&obstacle.to_string()).contains(expected), "{obstacle}");
+        let mut uses = json!({ "each": [{ "has_workers": false }] });
+        uses["each"][0][key] = value;
+        assert!(refusal(&uses.to_string()).contains(expected), "{uses}");
     }
+
+    let absent = json!({ "absence": "it is missing", "each": [{ "has_workers": false }] });
+    assert!(refusal(&absent.to_string()).contains("apply a build without `--prune` first"));
+    assert!(refusal(r#"{ "each": [] }"#).contains("cannot tell"));
+
     project.build(&["--prune", "--force"]);
     assert!(!project.path(old).join("bootstrap.zip").exists());
 }
@@ -79,7 +76,7 @@ fn the_policies_of_keys_outlast_releases_and_generations() {
         ["aws", "aliyun"]
             .map(|top| ["key", "command"].map(|of| project.json(&format!("{top}/{of}-policy.json"))))
     };
-    let (first, settings) = (policies(), "target/jointlambda/two-seas/jointlambda.toml");
+    let first = policies();
     let [[of_aws, _], [of_ali, _]] = first.each_ref().map(|both| both.each_ref().map(Value::to_string));
     assert!(
         of_aws.contains(":function:two-seas-????????-*") && of_ali.contains(":functions/two-seas-*-*"),
@@ -93,7 +90,7 @@ fn the_policies_of_keys_outlast_releases_and_generations() {
             let text = fs::read_to_string(project.path(program)).unwrap();
             project.write(program, &text.replace(&text.split("\"deployment\": \"").nth(1).unwrap()[..8], id));
         }
-        project.replace(settings, from, to);
+        project.replace(SETTINGS, from, to);
         project.build(&[])["notes"].to_string().contains("allows more than before")
     };
     let quorum = "quorum = { stores = ['AWS', 'ALI', 'SPARE'] }\nstores.SPARE.database = 'postgres://db/spare'\n[clouds.AWS]";
@@ -101,4 +98,25 @@ fn the_policies_of_keys_outlast_releases_and_generations() {
     assert!(!release("22222222", ["'SPARE'] }", "'SPARE'], generation = 12 }"]));
     assert_eq!(policies(), first);
     assert!(release("33333333", ["[clouds.AWS]", "[clouds.AWS]\naccount = '111122223333'"]));
+}
+
+#[test]
+fn the_command_may_read_the_signing_secret_and_ask_oss_who_owns_the_state_bucket() {
+    let project = Project::with_aliyun();
+    project.set("[deploy]\nprovider = 'aliyun'\nregion = 'cn-hongkong'\nbucket = 'state'\n");
+    project.build(&[]);
+
+    let of_state = |file: &str| {
+        let mut statements = project.json(file)["Statement"].as_array().unwrap().clone();
+        statements.retain(|statement| statement["Resource"].to_string().contains(":state"));
+        statements
+    };
+    let allow = |action: &str, resource: String| json!({ "Effect": "Allow", "Action": [action], "Resource": [resource] });
+    let expected = [
+        allow("oss:GetBucketAcl", "acs:oss:*:*:state".to_owned()),
+        allow("oss:GetObject", format!("acs:oss:*:*:state/{}", jointlambda_settings::deploy::SIGNING_SECRET)),
+    ];
+
+    assert_eq!(of_state("aliyun/command-policy.json"), expected);
+    assert!(of_state("aliyun/key-policy.json").is_empty() && of_state("aws/command-policy.json").is_empty());
 }

@@ -169,15 +169,10 @@ pub(crate) fn check_all(folder: &Path, provider: &str) -> Vec<(String, Value)> {
 fn all_documents_are_as_the_schema_says() {
     let project = Project::new();
     project.build(&[]);
-    let out = project.path("target/jointlambda/two-seas/aws");
+    let out = project.path("deploy/aws");
     assert_eq!(check_all(&out, "aws").len(), 3);
     project.redefine();
-    let (ali, aws) =
-        (r#""provider": "aliyun", "region": "cn-hongkong""#, r#""provider": "aws", "region": "us-east-1""#);
-    project.replace("src/aws.json", ali, aws);
-    for settings in ["jointlambda.toml", "target/jointlambda/two-seas/jointlambda.toml"] {
-        std::fs::remove_file(project.path(settings)).unwrap();
-    }
+    project.move_to_virginia();
     project.build(&[]);
     let all = check_all(&out, "aws");
     assert_eq!(all.len(), 6, "the root, two stores, one old definition, a new one in two regions");
@@ -186,13 +181,12 @@ fn all_documents_are_as_the_schema_says() {
 #[test]
 fn documents_with_aliases_are_as_the_schema_says() {
     let project = Project::new();
-    project.write(
-        "jointlambda.toml",
+    project.set(
         "[clouds.AWS]\nprovider = \"aws\"\nregion = \"ap-northeast-1\"\ntable = \"tab\"\nbucket = \"b-c\"\n\
          qualifier = \"live\"\n",
     );
     project.build(&[]);
-    let documents = check_all(&project.path("target/jointlambda/two-seas/aws"), "aws");
+    let documents = check_all(&project.path("deploy/aws"), "aws");
     misspelt(&documents);
     let aliases = &documents[1].1["resource"]["aws_lambda_alias"];
     assert_eq!(aliases.as_object().map(Map::len), Some(3));
@@ -203,7 +197,7 @@ fn documents_for_alibaba_cloud_are_as_the_schema_says() {
     let project = Project::with_aliyun();
     project.replace("src/aliyun.json", r#""gpu_gb": 0"#, r#""gpu_gb": 8"#);
     project.build(&[]);
-    let out = project.path("target/jointlambda/two-seas");
+    let out = project.path("deploy");
     let documents = check_all(&out.join("aliyun"), "alicloud");
     assert_eq!(documents.len(), 3);
     misspelt(&documents);
@@ -212,9 +206,11 @@ fn documents_for_alibaba_cloud_are_as_the_schema_says() {
     assert_eq!(functions["sweeper"]["runtime"], "custom.debian11");
 
     // The objects of runs expire, and the zips do not.
-    let rule = &documents[2].1["resource"]["alicloud_oss_bucket"]["objects"]["lifecycle_rule"][0];
-    let zip = &documents[1].1["resource"]["alicloud_oss_bucket_object"]["program"]["key"];
-    assert!(zip.as_str().unwrap().starts_with(rule["filter"][0]["not"][0]["prefix"].as_str().unwrap()));
+    let rules =
+        documents[2].1["resource"]["alicloud_oss_bucket"]["objects"]["lifecycle_rule"].as_array().unwrap();
+    let zip = documents[1].1["resource"]["alicloud_oss_bucket_object"]["program"]["key"].as_str().unwrap();
+    assert!(rules.len() == 17 && !zip.starts_with('$'), "{zip}");
+    assert!(rules.iter().all(|rule| !zip.starts_with(rule["prefix"].as_str().unwrap())), "{zip}");
 
     let yaml = std::fs::read_to_string(out.join("aliyun/01234567/s.yaml")).unwrap();
     let document = yaml::parse(&yaml).unwrap();
@@ -237,9 +233,7 @@ fn documents_for_alibaba_cloud_are_as_the_schema_says() {
     assert_ne!(complaints(&changed, "s.yaml"), Vec::<String>::new());
 
     // One line in the settings selects another GPU card.
-    let settings = std::fs::read_to_string(out.join("jointlambda.toml")).unwrap();
-    let settings = settings.replace("[clouds.ALI]\n", "[clouds.ALI]\ngpu_type = \"fc.gpu.ada.1\"\n");
-    std::fs::write(out.join("jointlambda.toml"), settings).unwrap();
+    project.replace("jointlambda.toml", "[clouds.ALI]\n", "[clouds.ALI]\ngpu_type = \"fc.gpu.ada.1\"\n");
     project.build(&[]);
     let documents = check_all(&out.join("aliyun"), "alicloud");
     let cut = &documents[1].1["resource"]["alicloud_fcv3_function"]["cut"];
@@ -251,6 +245,7 @@ fn documents_for_alibaba_cloud_are_as_the_schema_says() {
 #[test]
 fn a_workflow_that_waits_has_what_that_takes_on_its_home_cloud() {
     const NEEDS: &str = r#""callbacks": { "name": "two-seas-01234567-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
+  "lasting_callbacks": { "name": "two-seas-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
   "has_precise_waits": true,
   "retention_s""#;
     let project = Project::with_aliyun();
@@ -258,21 +253,24 @@ fn a_workflow_that_waits_has_what_that_takes_on_its_home_cloud() {
         project.replace(program, "\"retention_s\"", NEEDS);
     }
     project.build(&[]);
-    let out = project.path("target/jointlambda/two-seas");
+    let out = project.path("deploy");
     let documents = check_all(&out.join("aws"), "aws");
     misspelt(&documents);
-    let (root, module) = (&documents[0].1, &documents[1].1);
+    let (root, module) = (&documents[0].1, project.json("aws/01234567/main.tf.json"));
     assert_eq!(module["resource"]["aws_sqs_queue"]["wakes"]["name"], "two-seas-01234567-sweeper");
-    let url = &module["resource"]["aws_lambda_function_url"]["callbacks"];
+    assert_eq!(module["resource"].get("aws_lambda_function_url"), None, "a version has no URL of its own");
+    let signals = project.json("aws/callbacks-two-seas-ap-northeast-1/main.tf.json");
+    let urls = signals["resource"]["aws_lambda_function_url"].as_object().unwrap();
+    let url = urls.values().next().unwrap();
     assert_eq!(url["authorization_type"], "${var.url_authorization}");
     assert_eq!(root["variable"]["url_authorization"]["default"], "NONE");
-    assert_eq!(module["terraform"]["required_providers"]["aws"]["version"], ">= 6.29.0");
-    let address = "${module.functions-01234567-ap-northeast-1.callbacks}";
+    assert_eq!(signals["terraform"]["required_providers"]["aws"]["version"], ">= 6.29.0");
+    let address = "${module.callbacks-two-seas-ap-northeast-1.url}";
     assert_eq!(root["output"]["callbacks"]["value"]["01234567"], address);
     let policy = module["data"]["aws_iam_policy_document"]["function"]["statement"].to_string();
-    assert!(policy.contains("sqs:SendMessage") && policy.contains("-public-callbacks:*"), "{policy}");
+    assert!(policy.contains("sqs:SendMessage"), "{policy}");
     let elsewhere = check_all(&out.join("aliyun"), "alicloud");
-    assert!(!elsewhere.iter().any(|(_, document)| document.to_string().contains("callbacks")));
+    assert!(!elsewhere.iter().any(|(_, document)| document["resource"].to_string().contains("callbacks")));
 
     // The same, with the run rows on Alibaba Cloud.
     for program in ["src/aws.json", "src/aliyun.json"] {
@@ -281,7 +279,8 @@ fn a_workflow_that_waits_has_what_that_takes_on_its_home_cloud() {
     project.build(&[]);
     let documents = check_all(&out.join("aliyun"), "alicloud");
     misspelt(&documents);
-    let trigger = &documents[1].1["resource"]["alicloud_fcv3_trigger"]["callbacks"];
+    let signals = project.json("aliyun/callbacks-two-seas-cn-hongkong/main.tf.json");
+    let trigger = signals["resource"]["alicloud_fcv3_trigger"].as_object().unwrap().values().next().unwrap();
     let config: Value = serde_json::from_str(trigger["trigger_config"].as_str().unwrap()).unwrap();
     assert_eq!((&config["authType"], &config["methods"]), (&json!("anonymous"), &json!(["POST"])));
     let yaml = std::fs::read_to_string(out.join("aliyun/01234567/s.yaml")).unwrap();
@@ -306,7 +305,7 @@ fn the_http_api_has_a_module_without_a_version_on_the_home_cloud() {
             project.replace(program, "\"home\": 0", &format!("\"home\": {home}"));
         }
         project.build(&[]);
-        let root = check_all(&project.path("target/jointlambda/two-seas").join(folder), provider).remove(0).1;
+        let root = check_all(&project.path("deploy").join(folder), provider).remove(0).1;
         let module = project.json(&format!("{folder}/http-two-seas-{region}/main.tf.json"));
         assert!(
             module["resource"].to_string().contains("two-seas-public-http-invocations"),
@@ -327,7 +326,7 @@ fn the_url_for_signals_and_its_role_are_the_same_for_all_versions() {
     for program in ["src/aws.json", "src/aliyun.json"] {
         project.replace(program, "\"retention_s\"", NEEDS);
     }
-    let out = project.path("target/jointlambda/two-seas");
+    let out = project.path("deploy");
     let module = || project.json("aws/callbacks-two-seas-ap-northeast-1/main.tf.json");
 
     assert!(
@@ -369,7 +368,7 @@ fn the_url_for_signals_and_its_role_are_the_same_for_all_versions() {
 fn a_workflow_without_waits_has_nothing_for_them() {
     let project = Project::with_aliyun();
     project.build(&[]);
-    let out = project.path("target/jointlambda/two-seas");
+    let out = project.path("deploy");
     let aws = json!(check_all(&out.join("aws"), "aws")).to_string();
     for word in ["aws_sqs_queue", "sqs:", "aws_lambda_event_source_mapping", "aws_lambda_function_url"] {
         assert!(!aws.contains(word), "{word} in {aws}");
@@ -382,6 +381,8 @@ fn a_workflow_without_waits_has_nothing_for_them() {
 #[test]
 fn a_stage_is_in_the_names_of_both_providers() {
     let project = Project::with_aliyun();
+    project.set("[build]\n");
+    project.init(&["--stage", "dev"]);
     project.build(&["--stage", "dev", "--out", "deploy"]);
     for (folder, provider, store, table, role) in [
         ("aws", "aws", "store-ap-northeast-1", "two-seas-dev", "/aws_iam_role/function/name"),
@@ -401,7 +402,7 @@ fn a_stage_is_in_the_names_of_both_providers() {
 fn tags_are_on_all_that_can_have_them() {
     let project = Project::with_aliyun();
     project.build(&[]);
-    let out = project.path("target/jointlambda/two-seas");
+    let out = project.path("deploy");
     let aws = check_all(&out.join("aws"), "aws");
     let tags = aws[0].1["provider"]["aws"][0]["default_tags"][0]["tags"].as_str().unwrap();
     assert!(tags.contains("\"two-seas\"") && tags.contains("var.tags"), "{tags}");
@@ -420,7 +421,7 @@ fn tags_are_on_all_that_can_have_them() {
 fn a_key_that_is_misspelt_anywhere_is_refused() {
     let project = Project::new();
     project.build(&[]);
-    misspelt(&check_all(&project.path("target/jointlambda/two-seas/aws"), "aws"));
+    misspelt(&check_all(&project.path("deploy/aws"), "aws"));
 }
 
 /// Misspells each key of the documents in turn, and checks that the schema notices.

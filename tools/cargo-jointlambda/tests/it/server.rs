@@ -12,7 +12,7 @@ use jointlambda_test_support::yaml;
 
 use crate::harness::Project;
 
-const OUT: &str = "target/jointlambda/two-seas";
+const OUT: &str = "deploy";
 /// Puts both clouds of the workflow on one server, whatever the workflow declares.
 const SETTINGS: &str = "\
 [clouds.AWS]
@@ -29,7 +29,7 @@ fn read(project: &Project, path: &str) -> String {
 
 fn served() -> Project {
     let project = Project::with_server();
-    project.write("jointlambda.toml", SETTINGS);
+    project.set(SETTINGS);
     project
 }
 
@@ -39,10 +39,8 @@ fn a_server_gets_its_program_and_what_starts_it() {
     let report = project.build(&[]);
     let paths: Vec<_> = report["files"].as_array().unwrap().iter().map(|file| &file["path"]).collect();
     let expected = [
-        "jointlambda.toml",
         "server/01234567/Dockerfile",
         "server/01234567/compose.yaml",
-        "server/01234567/deployment.json",
         "server/01234567/jointlambda.service",
         "server/01234567/jointlambda.toml",
         "server/01234567/kubernetes.yaml",
@@ -63,7 +61,7 @@ fn a_server_gets_its_program_and_what_starts_it() {
     let program = project.path(OUT).join("server/01234567/two-seas-server");
     let said = Command::new(program).arg("--schema").output().expect("it can be run");
     assert_eq!(String::from_utf8(said.stdout).unwrap(), read(&project, "server/schema.sql"));
-    assert_eq!(read(&project, "server/01234567/jointlambda.toml"), read(&project, "jointlambda.toml"));
+    assert_eq!(read(&project, "server/01234567/jointlambda.toml"), project.read("jointlambda.toml"));
 
     let compose = yaml::parse(&read(&project, "server/01234567/compose.yaml")).unwrap();
     let workers = &compose["services"]["workers"];
@@ -128,7 +126,7 @@ fn an_earlier_deployment_stays_until_it_is_pruned() {
     project.replace("src/server.json", "0123456789abcdef", "123456789abcdef0");
     project.replace("src/server.json", "two-seas-01234567", "two-seas-12345678");
     let report = project.build(&[]);
-    assert!(report["notes"].to_string().contains("earlier deployments stay"), "{report}");
+    assert!(report["notes"].to_string().contains("earlier versions stay"), "{report}");
     let program =
         |deployment: &str| project.path(OUT).join("server").join(deployment).join("two-seas-server");
     assert!(program("01234567").exists() && program("12345678").exists());
@@ -149,7 +147,7 @@ fn a_program_for_servers_is_left_out_where_no_cloud_is_one() {
 
 #[test]
 fn a_server_of_the_workflow_has_a_database_to_begin_with_and_no_bucket() {
-    let project = Project::with_server();
+    let project = Project::with_server().without_settings();
     fs::remove_file(project.path("src/bin/two-seas-aws.rs")).unwrap();
     for (from, to) in [
         ("aws\", \"region\": \"ap-northeast-1", "server\", \"region\": \"home"),
@@ -161,10 +159,10 @@ fn a_server_of_the_workflow_has_a_database_to_begin_with_and_no_bucket() {
             &format!("\"provider\": \"{to}\""),
         );
     }
-    let refused = project.run(&["build", "--profile", "dev", "--bucket", "AWS=mine"]);
-    assert!(refused.error().contains("`AWS` has no bucket: its objects are in its database"), "{refused:?}");
+    assert!(project.init(&[]).ends_with("next: cargo jointlambda build\n"));
     project.build(&[]);
-    let settings = read(&project, "jointlambda.toml");
+    let settings = project.read("jointlambda.toml");
+    assert!(!settings.contains("bucket =") && !settings.contains("[deploy]"), "{settings}");
     assert!(settings.contains("database = \"postgres://jl_run@localhost/jointlambda\""), "{settings}");
     // Each cloud has its own workers.
     for cloud in ["aws", "ali"] {

@@ -9,11 +9,9 @@ use jointlambda_test_support::{
 };
 use serde_json::Value;
 
-use crate::harness::Project;
+use crate::harness::{Project, SETTINGS};
 
-const AWS_ROOT: &str = "target/jointlambda/two-seas/aws";
-/// What says where the workflow is.
-const SETTINGS: &str = "target/jointlambda/two-seas/jointlambda.toml";
+const AWS_ROOT: &str = "deploy/aws";
 /// The fixture has a cloud on Alibaba Cloud.
 const KEYS: &str = r#"{ "ALIBABA_CLOUD_ACCESS_KEY_ID": "id", "ALIBABA_CLOUD_ACCESS_KEY_SECRET": "secret" }"#;
 
@@ -21,8 +19,7 @@ const KEYS: &str = r#"{ "ALIBABA_CLOUD_ACCESS_KEY_ID": "id", "ALIBABA_CLOUD_ACCE
 fn terraform_takes_what_is_built_for_alibaba_cloud() {
     let project = Project::with_aliyun();
     project.build(&[]);
-    let terraform =
-        Terraform::new(&project.path("target/jointlambda/two-seas/aliyun"), Some(("aliyun/alicloud", "")));
+    let terraform = Terraform::new(&project.path("deploy/aliyun"), Some(("aliyun/alicloud", "")));
     terraform.ok(&["init"]);
     terraform.ok(&["validate"]);
 }
@@ -60,9 +57,8 @@ fn terraform_takes_providers_of_ones_own_from_an_override_file_alone() {
 /// A table beside an earlier one, a queue for delayed events, an alias, and a larger disk.
 fn with_all_options() -> Project {
     let project = Project::new();
-    project.build(&["--bucket", "AWS=first-bucket"]);
-    project.replace(SETTINGS, "table = \"two-seas\"", "table = \"moved\"");
-    project.replace(SETTINGS, "first-bucket", "second-bucket");
+    project.build(&[]);
+    project.move_table();
     project.replace(SETTINGS, "[clouds.AWS]\n", "[clouds.AWS]\nqualifier = \"live\"\n");
     project.replace(SETTINGS, "[clouds.AWS]\n", "[clouds.AWS]\nfunctions.join.disk = 2048\n");
     project.replace("src/aws.json", "\"retention_s\"", "\"has_precise_waits\": true, \"retention_s\"");
@@ -110,7 +106,7 @@ fn terraform_takes_all_options_with_the_oldest_provider() {
 #[test]
 fn terraform_applies_all_options_and_a_public_url_with_version_6() {
     let project = with_all_options();
-    let address = r#""callbacks": { "name": "two-seas-12345678-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
+    let address = r#""lasting_callbacks": { "name": "two-seas-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
   "retention_s""#;
     project.replace("src/aws.json", "\"retention_s\"", address);
     let (terraform, _ministack) = applies(&project, AWS_6);
@@ -236,9 +232,7 @@ fn keeps_its_table(terraform: &Terraform) {
 #[test]
 fn terraform_applies_plans_nothing_more_and_destroys() {
     let project = Project::new();
-    let (ali, aws) =
-        (r#""provider": "aliyun", "region": "cn-hongkong""#, r#""provider": "aws", "region": "us-east-1""#);
-    project.replace("src/aws.json", ali, aws);
+    project.move_to_virginia();
     let (terraform, ministack) = applies(&project, OLDEST_AWS);
     let keep = "-var=keep_data=false";
     let functions = terraform.ok(&["output", "-json", "functions"]);
@@ -259,7 +253,7 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
 
     // A checkout that lacks the output folder would remove the deployed version.
     let elsewhere = Project::new();
-    elsewhere.replace("src/aws.json", ali, aws);
+    elsewhere.move_to_virginia();
     elsewhere.redefine();
     elsewhere.build(&[]);
     let state = format!("{AWS_ROOT}/terraform.tfstate");
@@ -315,7 +309,7 @@ fn terraform_of_a_team_calls_the_module_with_its_own_provider_and_role() {
         &caller.replace("  url_authorization", &format!("  environment = {KEYS}\n  url_authorization"));
 
     let project = with_queue_and_urls();
-    project.build(&["--module", "--out", "deploy"]);
+    project.build(&["--module"]);
     project.write("main.tf", &caller.replace(r#"region = "ap-northeast-1""#, r#"region = "eu-west-1""#));
 
     let ministack = Emulator::ministack(&[]);
@@ -341,7 +335,7 @@ fn terraform_of_a_team_calls_the_module_with_its_own_provider_and_role() {
 
     // The next build needs no flag, and the release stands beside the first one.
     project.redefine();
-    project.build(&["--out", "deploy"]);
+    project.build(&[]);
     terraform.ok(&["get"]);
     assert!(terraform.ok(&["apply", "-auto-approve"]).contains(" 0 destroyed."));
 
@@ -353,7 +347,7 @@ fn terraform_of_a_team_calls_the_module_with_its_own_provider_and_role() {
 fn with_queue_and_urls() -> Project {
     let project = Project::new();
     let more = r#""http": { "name": "two-seas-public-http", "memory_mb": 256, "timeout_s": 30 },
-        "callbacks": { "name": "two-seas-01234567-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
+        "lasting_callbacks": { "name": "two-seas-public-callbacks", "memory_mb": 256, "timeout_s": 30 },
         "has_precise_waits": true, "retention_s""#;
     project.replace("src/aws.json", "\"retention_s\"", more);
     project
