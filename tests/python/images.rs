@@ -70,7 +70,7 @@ fn package(database: &str) -> TempDir {
         ("src/bin/python-server.rs", "fn main() {}"),
         ("python/steps.py", MODULE),
         ("python/requirements.txt", "./installed-1-py3-none-any.whl\n"),
-        ("deploy/jointlambda.toml", &settings),
+        ("jointlambda.toml", &settings),
         ("base/Dockerfile", BASE),
         ("target/debug/python-server", ""),
     ] {
@@ -91,7 +91,7 @@ async fn a_call_runs_in_the_built_image_as_its_user() {
     let folder = package.path();
 
     let mut build = Command::new(Path::new(SERVER).with_file_name("cargo-jointlambda"));
-    build.args(["jointlambda", "build", "--compiled", "--profile", "dev", "--out", "deploy"]);
+    build.args(["jointlambda", "build", "--compiled", "--profile", "dev"]);
     succeed(build.current_dir(folder).env("CARGO_TARGET_DIR", folder.join("target")));
     let mut deployments =
         fs::read_dir(folder.join("deploy/server")).unwrap().map(|entry| entry.unwrap().path());
@@ -116,8 +116,7 @@ async fn a_call_runs_in_the_built_image_as_its_user() {
     ]));
 
     let client =
-        jointlambda::client::<Gated>(&fs::read_to_string(folder.join("deploy/jointlambda.toml")).unwrap())
-            .unwrap();
+        jointlambda::client::<Gated>(&fs::read_to_string(folder.join("jointlambda.toml")).unwrap()).unwrap();
     let run = eventually("the tables", async || client.start("key", String::new()).await).await;
     let evidence = in_time(client.result(&run)).await.unwrap().unwrap();
     assert_eq!(evidence, ["user 65534", "weights 42", "from a wheel", "bytecode True"]);

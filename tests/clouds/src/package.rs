@@ -126,14 +126,20 @@ pub fn tool() -> PathBuf {
 
 /// `cargo jointlambda build` in a folder, with a debug build in `target`.
 pub fn build_command(folder: &Path, target: &Path) -> Command {
+    let mut command = tool_command(folder, target);
+    // The other runtime of Function Compute has an older C library than the machines that run the tests.
+    command.args(["build", "--profile", "dev", "--runtime", "custom.debian12"]);
+    command
+}
+
+/// `cargo jointlambda` in a folder, which compiles into `target`.
+pub fn tool_command(folder: &Path, target: &Path) -> Command {
     let mut command = Command::new(tool());
     for (variable, _) in std::env::vars().filter(|(variable, _)| variable.starts_with("CARGO_")) {
         if variable != "CARGO_HOME" {
             command.env_remove(variable);
         }
     }
-    command.current_dir(folder).env("CARGO_TARGET_DIR", target);
-    // The other runtime of Function Compute has an older C library than the machines that run the tests.
-    command.args(["jointlambda", "build", "--profile", "dev", "--runtime", "custom.debian12"]);
+    command.current_dir(folder).env("CARGO_TARGET_DIR", target).arg("jointlambda");
     command
 }

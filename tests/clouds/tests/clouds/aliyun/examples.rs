@@ -36,7 +36,9 @@ struct Packaged<'a> {
 impl<'a> Packaged<'a> {
     fn of(example: &'static Example, account: &'a AliyunAccount, folder: &Path) -> Self {
         let out = folder.join(example.name);
-        example.build("aliyun", &out, ONE_ACCOUNT);
+        let (name, instance) = (example.name, &example.name[..3]);
+        let names = format!("[clouds.ALI]\ntable = \"jl-{instance}/rows\"\nbucket = \"{name}-objects\"\n");
+        example.build("aliyun", &out, &format!("{ONE_ACCOUNT}{names}"));
         Packaged { example, account, out }
     }
 

@@ -82,8 +82,8 @@ async fn the_role_is_enough_and_one_right_less_is_named() {
     // Without a selection, this binary serves `Rights`.
     build(("jointlambda-cloud-tests", "tests/clouds"), "functions-aws", &out, SETTINGS);
     let folders = fs::read_dir(out.join("aws")).expect("it was written");
-    let deployment = folders.flatten().find(|folder| folder.path().join("deployment.json").is_file());
-    let module = deployment.expect("a deployment").path().join("main.tf.json");
+    let version = folders.flatten().find(|folder| folder.path().join("bootstrap.zip").is_file());
+    let module = version.expect("a version").path().join("main.tf.json");
     let module = fs::read_to_string(module).expect("it was written");
     let statements = statements(&serde_json::from_str(&module).expect("it is JSON"));
 

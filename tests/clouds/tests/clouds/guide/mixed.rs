@@ -13,7 +13,7 @@ use jointlambda_test_support::{
     proxy::Proxy,
 };
 
-use super::Project;
+use super::{Project, SETTINGS_FILE};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn calls_fail_over_between_lambda_and_workers() {
@@ -63,18 +63,18 @@ async fn calls_fail_over_between_lambda_and_workers() {
 
     let old = start_workers(&built).await;
 
-    // Another table makes another deployment.
+    // Another table makes another version.
     let settings = project
-        .read("jointlambda.toml")
+        .read(SETTINGS_FILE)
         .replace("table = \"mixed", "table = \"other")
         .replace("bucket = \"", "bucket = \"other-");
-    fs::write(project.path("jointlambda.toml"), settings).unwrap();
+    fs::write(project.path(SETTINGS_FILE), settings).unwrap();
     let built = project.build(&[]).ok();
     project.aws.attach("workers", &project.read("aws/key-policy.json"));
     project.aws.attach("command", &project.read("aws/command-policy.json"));
     project.apply(&url);
     let _new = start_workers(&built).await;
-    project.build(&["--prune"]).fails_with("workers of the earlier deployment");
+    project.build(&["--prune"]).fails_with("its workers still run");
     assert!(old.terminate().success());
     project.build(&["--prune"]).ok();
 }

@@ -13,7 +13,7 @@ use jointlambda_cloud_tests::{
     AliyunAccount, AwsAccount, Variables,
     artefacts::{Deployed, Plan},
     executions::Executions,
-    package::{binary, build_command},
+    package::{binary, build_command, tool_command},
     processes::output,
     select, variables,
 };
@@ -28,6 +28,8 @@ use serde_json::json;
 use tokio::task::block_in_place;
 
 const REGION: &str = "ap-northeast-1";
+/// The package's settings, from the folder that `build` writes.
+const SETTINGS_FILE: &str = "../jointlambda.toml";
 const MANIFEST: &str =
     "[package]\nname = 'app'\nedition = '2024'\n[profile.dev]\nstrip = true\n[workspace]\n";
 
@@ -77,7 +79,8 @@ impl Project {
             fs::create_dir_all(project.path(folder)).unwrap();
         }
         fs::write(project.path("../Cargo.toml"), MANIFEST).unwrap();
-        fs::write(project.path("jointlambda.toml"), settings).unwrap();
+        // With this section, `init` leaves the processor to the machine.
+        fs::write(project.path(SETTINGS_FILE), format!("{settings}\n[build]\n")).unwrap();
         project
     }
 
@@ -106,9 +109,15 @@ impl Project {
         fs::write(self.path(&format!("../src/bin/app-{provider}.rs")), source).unwrap();
     }
 
+    /// Runs `build`, and before the first one `init`.
     fn build(&self, flags: &[&str]) -> Ended {
         let folder = self.executions.folder();
-        self.run(build_command(folder, &folder.join("target")).args(["--out", "deploy"]).args(flags))
+        let target = folder.join("target");
+
+        if !self.path(".jointlambda.json").exists() {
+            self.run(tool_command(folder, &target).arg("init")).ok();
+        }
+        self.run(build_command(folder, &target).args(flags))
     }
 
     /// Terraform in the root for AWS, with more variables for its functions.
@@ -156,7 +165,7 @@ impl Project {
     }
 
     fn command<A>(&self, line: &str) -> Ended {
-        self.command_with::<A>("jointlambda.toml", line)
+        self.command_with::<A>(SETTINGS_FILE, line)
     }
 
     /// Repeats a `doctor` until it ends as expected. It gives each service a few seconds, which a busy emulator can exceed.

@@ -11,8 +11,9 @@ use jointlambda_test_support::{
     eventually,
     postgres::{Disk, Postgres},
 };
+use serde_json::Value;
 
-use super::{Project, REGION};
+use super::{Project, REGION, SETTINGS_FILE};
 
 const POLICIES: [&str; 4] = [
     "aws/key-policy.json",
@@ -60,7 +61,7 @@ impl Both {
         self.project.command::<A>(&format!("send order {key} prices --value 100 --message-id price")).ok();
         let has_ended = async || {
             // Runs in an earlier table get their messages from a sweep.
-            if settings != "jointlambda.toml" {
+            if settings != SETTINGS_FILE {
                 self.project.aws.sweep_all().await;
             }
             let result = self.project.command_with::<A>(settings, &format!("result order {key}"));
@@ -70,16 +71,12 @@ impl Both {
         assert!(result.lines().any(|line| line == total.to_string()), "{result}");
     }
 
-    /// The folders of the deployments of `order` on AWS.
-    fn deployments(&self) -> Vec<String> {
-        let names = fs::read_dir(self.project.path("aws"))
-            .unwrap()
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        let is_of_order = |name: &String| {
-            fs::read_to_string(self.project.path(&format!("aws/{name}/deployment.json")))
-                .is_ok_and(|entry| entry.contains("\"order\""))
-        };
-        names.filter(is_of_order).collect()
+    /// The folders of the versions of `order` that have functions on AWS.
+    fn versions(&self) -> Vec<String> {
+        let manifest: Value = self.project.read(".jointlambda.json").parse().unwrap();
+        let all = manifest["deployment"]["versions"].as_object().unwrap().iter();
+        let folders = all.filter(|(_, version)| version["name"] == "order").map(|(id, _)| id[..8].to_owned());
+        folders.filter(|folder| self.project.path(&format!("aws/{folder}/bootstrap.zip")).exists()).collect()
     }
 }
 
@@ -98,17 +95,17 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     both.project.aws.attach("functions", &policies[0]);
     both.project.doctor::<First>("doctor", |is_ok, _| is_ok).await;
     both.start::<First>("ended").await;
-    both.finish::<First>("ended", "jointlambda.toml", 111).await;
+    both.finish::<First>("ended", SETTINGS_FILE, 111).await;
     both.start::<First>("first").await;
-    let of_first = both.deployments();
+    let of_first = both.versions();
 
     both.serve::<Second>();
-    both.project.build(&["--prune"]).fails_with("the run `first` needs the earlier deployment");
+    both.project.build(&["--prune"]).fails_with("is needed: the run `first` is open");
     both.project.build(&[]).ok();
     both.project.command::<Second>("upgrade").fails_with("this version of `order` is not deployed");
     both.apply().await;
     both.start::<Second>("second").await;
-    let of_second = both.deployments().into_iter().find(|name| !of_first.contains(name)).unwrap();
+    let of_second = both.versions().into_iter().find(|name| !of_first.contains(name)).unwrap();
     let old_settings = format!("aws/{of_second}/jointlambda.toml");
 
     let spare = Postgres::start(Disk::Waits);
@@ -116,8 +113,7 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
         "\n[quorum]\nstores = ['AWS', 'ALI', 'SPARE']\n[stores.SPARE]\ndatabase = '{}'\n",
         spare.address()
     );
-    fs::write(both.project.path("jointlambda.toml"), both.project.read("jointlambda.toml") + &quorum)
-        .unwrap();
+    fs::write(both.project.path(SETTINGS_FILE), both.project.read(SETTINGS_FILE) + &quorum).unwrap();
     both.project.build(&[]).ok();
     assert_eq!(POLICIES.map(|path| both.project.read(path)), policies);
     both.apply().await;
@@ -128,22 +124,22 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
         .await;
     both.start::<Second>("quorum").await;
 
-    // The table of the quorum has no run of an earlier deployment.
-    both.project.build(&["--prune"]).fails_with("needs the earlier deployment");
+    // The table of the quorum has no run of an earlier version.
+    both.project.build(&["--prune"]).fails_with("is needed: the run `");
     both.project.command::<Second>("upgrade").fails_with("2 runs of `order` cannot migrate");
     both.project.command_with::<Second>(&old_settings, "upgrade").ok();
     both.finish::<Second>("first", &old_settings, 112).await;
-    both.project.build(&["--prune"]).fails_with("the run `second` needs the earlier deployment");
+    both.project.build(&["--prune"]).fails_with("is needed: the run `second` is open");
     both.finish::<Second>("second", &old_settings, 112).await;
     both.project.command::<Second>("upgrade").ok();
 
     // Each table has its own state of the schedule.
-    both.project.build(&["--prune"]).fails_with("still starts the scheduled runs of `report`");
+    both.project.build(&["--prune"]).fails_with("it starts the scheduled runs of `report`");
     both.project.command_with::<Second>(&old_settings, "schedule pause report").ok();
     let settings_of_old_client = both.project.read(&old_settings);
     both.project.build(&["--prune"]).ok();
     both.apply().await;
-    assert_eq!(both.deployments().len(), 1);
+    assert_eq!(both.versions().len(), 1);
     let functions = [both.project.aws.contents().await, both.ali.functions().await].concat();
     assert!(
         functions.iter().all(|name| !name.contains(&of_second) && !name.contains(&of_first[0])),
@@ -153,7 +149,7 @@ async fn open_runs_end_right_after_a_new_version_a_quorum_and_pruning() {
     both.project
         .command_with::<Second>("old-client.toml", "run order --id late --input \"late\"")
         .fails_with("this version of `order` is not deployed");
-    both.finish::<Second>("quorum", "jointlambda.toml", 112).await;
+    both.finish::<Second>("quorum", SETTINGS_FILE, 112).await;
     // A key of the earlier table starts no second run.
     both.project
         .command::<Second>("run order --id ended --input \"ended\"")
