@@ -23,7 +23,7 @@ const WITH_SDKS: &str = "-p aliyun-emulator -p jointlambda-aliyun -p jointlambda
 const WITH_TERRAFORM: &str = "test(/^(guide|aws::examples)::/)";
 
 /// The filter for the tests of `cargo jointlambda deploy` that do so too.
-const OF_DEPLOY: &str = "test(/^deploy::(adoption|interruption|releases)::/)";
+const OF_DEPLOY: &str = "test(/^deploy::(adoption|frozen|interruption|quorum|releases|safety)::/)";
 
 /// The filters for the two tests that also compile a package from nothing.
 const ON_GITHUB: &str = "test(/^deploy::github::/)";
