@@ -217,9 +217,11 @@ pub(crate) fn files(folder: &Path, into: &mut Vec<PathBuf>) {
     }
 }
 
+const TOOL: &str = "tools/cargo-jointlambda/src";
+
 #[test]
 fn modules_import_only_from_lower_layers() {
-    for source in ["jointlambda-runtime/src", "clouds/server/src"] {
+    for source in ["jointlambda-runtime/src", "clouds/server/src", TOOL] {
         check_layers(&workspace().join(source));
     }
 }
@@ -228,9 +230,10 @@ fn check_layers(source: &Path) {
     let root = fs::read_to_string(source.join("lib.rs")).unwrap();
     let layer_of =
         |module: &str| root.split("\n\n").position(|group| group.contains(&format!("mod {module};")));
+    let is_root = |file: &Path| ["lib.rs", "main.rs"].iter().any(|root| file == source.join(root));
     let mut all = Vec::new();
     files(source, &mut all);
-    for file in all.iter().filter(|file| !is_for_tests(file) && !file.ends_with("lib.rs")) {
+    for file in all.iter().filter(|file| !is_for_tests(file) && !is_root(file)) {
         let inside = file.strip_prefix(source).expect("it is in there").with_extension("");
         let module = inside.components().next().expect("it has a name").as_os_str().to_string_lossy();
         let own = layer_of(&module).expect("lib.rs declares it");
@@ -245,6 +248,31 @@ fn check_layers(source: &Path) {
             );
         }
     }
+}
+
+#[test]
+fn only_the_import_of_old_records_parses_a_generated_document() {
+    const DOCUMENTS: [&str; 6] =
+        ["MODULE_FILE", "main.tf.json", "OF_COMMAND", "OF_FUNCTIONS", "OF_ROLE", "-policy.json"];
+
+    let source = workspace().join(TOOL);
+    let mut all = Vec::new();
+    files(&source, &mut all);
+
+    let parses_document = |file: &&PathBuf| {
+        let text = fs::read_to_string(file).unwrap();
+        let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
+        let lines = Vec::from_iter(code.lines().filter(|line| !line.trim_start().starts_with("//")));
+        let has_any = |words: &[&str]| lines.iter().any(|line| words.iter().any(|word| line.contains(word)));
+
+        // Other modules parse what programs and Terraform print. `render` has no such input.
+        has_any(&["from_str", "from_slice", "from_reader", "parse::<Value>"])
+            && has_any(&["serde_json"])
+            && (has_any(&DOCUMENTS) || file.starts_with(source.join("render")))
+    };
+    let parsers = Vec::from_iter(all.iter().filter(|file| !is_for_tests(file)).filter(parses_document));
+
+    assert_eq!(parsers, [&source.join("deployment/import.rs")]);
 }
 
 const PROTOCOL: &str = "jointlambda-runtime/src/protocol";

@@ -14,15 +14,21 @@
 //! | `deployment` | holds everything that is deployed, as one value |
 //! | `package` | compiles the package, and reads its settings and its description |
 
-mod commands;
-mod deployment;
+// The layers, from the lowest to the highest. The test of the structure reads these groups.
 mod digits;
-mod package;
-#[doc(hidden)]
-pub mod private;
-mod release;
-mod render;
 mod terminal;
 mod trouble;
+
+mod package;
+
+mod deployment;
+
+mod render;
+
+mod release;
+
+mod commands;
+#[doc(hidden)]
+pub mod private;
 
 pub use self::commands::run;

@@ -89,7 +89,12 @@ pub(crate) fn declare(root: &mut Value, deployment: &Deployment, provider: Provi
 
 /// A value from the settings, in which no text is taken for an expression.
 fn as_literal(value: &Value) -> Value {
-    serde_json::from_str(&literal(&value.to_string())).expect("only texts have `$` and `%`")
+    match value {
+        Value::String(text) => literal(text).into(),
+        Value::Array(all) => all.iter().map(as_literal).collect(),
+        Value::Object(all) => all.iter().map(|(key, value)| (literal(key), as_literal(value))).collect(),
+        other => other.clone(),
+    }
 }
 
 /// The targets that an alarm in a region can have. CloudWatch refuses those of another region
