@@ -19,7 +19,7 @@ def build(package: Path, providers: list[str], workflow: str, *flags: str) -> No
     for provider in providers:
         stub = STUB % (f"{PROGRAMS}/functions-{provider}", f"jointlambda_cloud_tests::{workflow}")
         (package / f"src/bin/desk-{provider}.rs").write_text(stub)
-    line = "build --profile dev --runtime custom.debian12 --out deploy".split()
+    line = ["build", "--profile", "dev", "--runtime", "custom.debian12", "--out", "deploy"]
     subprocess.run([TOOL, *line, *flags], cwd=package, check=True, stdout=subprocess.DEVNULL)
 
 

@@ -7,7 +7,10 @@ use std::{
     process::Command,
 };
 
-use jointlambda_cloud_tests::{desk::first, processes::output};
+use jointlambda_cloud_tests::{
+    desk::{first, second},
+    processes::output,
+};
 use jointlambda_runtime::keys::Keys;
 use jointlambda_test_support::WORKSPACE;
 use serde_json::{Value, json};
@@ -40,6 +43,9 @@ async fn a_deployment_of_419de30_keeps_its_open_run_its_secret_and_its_urls_that
     checkout.run(start.env("JOINTLAMBDA_KEYS", &secret).current_dir(&checkout.folder)).ok();
     accounts.executions.noted("waits: ").await;
 
+    // The deployed version has a URL for signals of its own, which its run has handed out. So it cannot be released again.
+    checkout.set_source::<second::Desk>();
+
     // The state does not say that the team has turned a variable off, and its default would change the bucket.
     let adopt = |variables: &[(&str, &str)]| {
         checkout.run(checkout.changing("deploy --yes --adopt deploy").envs(variables.to_vec()))
@@ -59,12 +65,13 @@ async fn a_deployment_of_419de30_keeps_its_open_run_its_secret_and_its_urls_that
         "{}",
         again["changes"]
     );
-    assert_eq!(again["earlier"], json!([]), "the same source is the same version");
 
     let version = version_in(&again);
+    let (old_version, old_url) = old_urls["callbacks"].as_object().unwrap().iter().next().unwrap();
+    assert_ne!(version, *old_version);
     let kept = [
         ("order-public-http".to_owned(), &old_urls["http"]["order"]),
-        (format!("order-{version}-public-callbacks"), &old_urls["callbacks"][&version]),
+        (format!("order-{old_version}-public-callbacks"), old_url),
     ];
     for (function, url) in kept {
         assert_eq!(
@@ -73,10 +80,10 @@ async fn a_deployment_of_419de30_keeps_its_open_run_its_secret_and_its_urls_that
         );
     }
     assert_eq!(accounts.aws.url_of("order-public-callbacks").await.1, "AWS_IAM");
-    assert_eq!(
-        accounts.aws.environment_of(&format!("order-{version}-sweeper")).await["JOINTLAMBDA_KEYS"],
-        secret
-    );
+    for version in [old_version, &version] {
+        let environment = accounts.aws.environment_of(&format!("order-{version}-sweeper")).await;
+        assert_eq!(environment["JOINTLAMBDA_KEYS"], secret);
+    }
 
     let status: Value = serde_json::from_str(&runner.cli("status order waits --json").ok()).unwrap();
     let ticket = status
@@ -89,7 +96,7 @@ async fn a_deployment_of_419de30_keeps_its_open_run_its_secret_and_its_urls_that
         .unwrap()
         .to_owned();
     runner.cli(&format!("signal order {ticket} --value 200")).ok();
-    assert_eq!(runner.result("waits", "").await, 201);
+    assert_eq!(runner.result("waits", "").await, 202, "it has made the call that the edit adds");
     assert_eq!(accounts.executions.counts()["waits reserve"], 1);
 }
 
