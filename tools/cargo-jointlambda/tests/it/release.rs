@@ -42,12 +42,35 @@ fn prune_asks_each_version_in_its_own_table_and_refuses_if_it_cannot_tell() {
         assert!(refusal(&uses.to_string()).contains(expected), "{uses}");
     }
 
+    assert!(refusal(r#"{ "each": [{ "has_workers": true }] }"#).contains("stop those workers first"));
+
     let absent = json!({ "absence": "it is missing", "each": [{ "has_workers": false }] });
     assert!(refusal(&absent.to_string()).contains("apply a build without `--prune` first"));
     assert!(refusal(r#"{ "each": [] }"#).contains("cannot tell"));
 
     project.build(&["--prune", "--force"]);
     assert!(!project.path(old).join("bootstrap.zip").exists());
+}
+
+#[test]
+fn prune_names_every_version_that_is_needed() {
+    let project = Project::new();
+    project.build(&[]);
+    project.redeploy();
+    project.build(&[]);
+    project.replace("src/aws.json", "12345678", "23456789");
+    project.build(&[]);
+
+    let each = json!([{ "has_workers": false, "schedule": "w" }, { "has_workers": false, "open_run": "k" }]);
+    project.write("uses.json", &json!({ "each": each }).to_string());
+    let ran = project.run(&["build", "--profile", "dev", "--prune"]);
+
+    assert_eq!(ran.code, Some(2));
+    for part in
+        ["01234567 is needed: it starts", "12345678 is needed: the run `k`", "`upgrade`", "`schedule pause`"]
+    {
+        assert!(ran.stderr.contains(part), "{part} is not in {}", ran.stderr);
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ use crate::{
         described::{Entrance, short},
         program::Programs,
     },
-    release::needs::{self, Clients},
+    release::needs::{self, Clients, Need},
     trouble::Trouble,
 };
 
@@ -80,16 +80,36 @@ fn refuse_needed(
         SystemTime::now(),
     );
 
-    if let Some((id, need)) = needs.iter().find_map(|(id, need)| Some((id, need.as_ref()?))) {
-        return Err(Trouble::new(format!("the earlier version {} is needed: {need}", short(id)))
-            .hint("apply without `--prune`, and prune when that has changed; `upgrade` migrates open runs, and `--force` prunes anyway"));
+    let needed = Vec::from_iter(needs.iter().filter_map(|(id, need)| Some((id, need.as_ref()?))));
+    let mut lines =
+        needed.iter().map(|(id, need)| format!("the earlier version {} is needed: {need}", short(id)));
+    if let Some(first) = lines.next() {
+        let remedies = BTreeSet::from_iter(needed.iter().filter_map(|(_, need)| remedy(need)));
+        let remedies = String::from_iter(remedies.iter().map(|remedy| format!("{remedy}; ")));
+
+        return Err(Trouble::new(first).details(lines).hint(format!(
+            "apply without `--prune`, and prune when that has changed; {remedies}`--force` prunes anyway"
+        )));
     }
+
     match absence {
         None => Ok(()),
         Some(why) => {
             Err(Trouble::new(format!("earlier versions may start runs until this one is in place: {why}"))
                 .hint(apply_first))
         }
+    }
+}
+
+/// What the user can do about a need, other than wait.
+fn remedy(need: &Need) -> Option<&'static str> {
+    match need {
+        Need::OpenRun(_) => Some("`upgrade` migrates open runs"),
+        Need::Schedule(_) => Some(
+            "wait for a sweep of this version, or run `schedule pause` with the settings in that version's folder",
+        ),
+        Need::Workers => Some("stop those workers first"),
+        _ => None,
     }
 }
 
