@@ -297,7 +297,7 @@ pub(crate) struct DeployArgs {
     /// Release to the other clouds while this one is lost. It gets no new work until a release without this flag
     #[arg(long, value_name = "CLOUD", conflicts_with_all = ["prune", "rotate_keys", "adopt"])]
     pub(crate) without: Vec<String>,
-    /// Release although the checkout is older than the last release, or waiting events would be lost
+    /// Release although the commit is older than the last release, or waiting events would be lost
     #[arg(long)]
     pub(crate) force: bool,
     /// Replace the access key that the functions of each cloud have for the other cloud

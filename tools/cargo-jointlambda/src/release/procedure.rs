@@ -57,9 +57,9 @@ pub(crate) struct Options {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Care {
     Full,
-    /// An older checkout is released, and waiting events may be lost.
+    /// An older commit is released, and waiting events may be lost.
     Forced,
-    /// The same, and a secret may be missing.
+    /// The same, and a secret may be missing, and a lock file may lack a version.
     Rehearsal,
 }
 
@@ -286,8 +286,8 @@ impl<'r> Release<'r> {
             }
             found => found?,
         };
-        if self.options.care == Care::Full {
-            refusals::older_checkout(&self.serving, self.programs, &self.options.commits, &found)?;
+        if self.options.care != Care::Rehearsal {
+            refusals::older_lock_file(&self.serving, self.programs, &found)?;
         }
 
         let now = SystemTime::now();
@@ -320,6 +320,7 @@ impl<'r> Release<'r> {
 
         let (deployment, serving) = (&self.record.deployment, &self.serving.deployment);
         if self.options.care == Care::Full {
+            refusals::older_commit(&self.serving, &self.options.commits)?;
             deployment.check_sources(serving)?;
             refusals::waiting_events(self.target.agent(), deployment.lost_queues(serving))?;
         }

@@ -30,13 +30,8 @@ const STORES: [&str; 5] = [
 
 const RESTORE_LOCK_FILE: &str = "pull the latest source; for a rollback, keep the lock file of the last release, and run `cargo run -- lock`";
 
-/// Refuses a checkout from before the last release, which would roll that release back in silence.
-pub(super) fn older_checkout(
-    serving: &Record,
-    programs: &Programs,
-    own: &Commits,
-    found: &Found,
-) -> Result<(), Trouble> {
+/// Refuses a lock file from before the last release. The runs of that release could not migrate.
+pub(super) fn older_lock_file(serving: &Record, programs: &Programs, found: &Found) -> Result<(), Trouble> {
     for Use { open_run, missing_in_lock, .. } in found.values().flatten() {
         if let (Some(key), Some(_)) = (open_run, missing_in_lock) {
             let error =
@@ -51,7 +46,11 @@ pub(super) fn older_checkout(
         );
         return Err(Trouble::new(error).hint(RESTORE_LOCK_FILE));
     }
+    Ok(())
+}
 
+/// Refuses a commit from before the last release, which would roll that release back in silence.
+pub(super) fn older_commit(serving: &Record, own: &Commits) -> Result<(), Trouble> {
     match own.is_behind(&serving.commits) {
         None => Ok(()),
         Some(commit) => {
