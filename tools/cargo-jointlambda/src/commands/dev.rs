@@ -98,7 +98,7 @@ fn stop_at_signals() -> Result<Arc<AtomicBool>, Trouble> {
 }
 
 fn release_after_each_edit(releaser: &mut Releaser<'_>, ui: &mut Ui, began: Instant) -> Result<(), Trouble> {
-    let (mut watch, mut down) = (Watch::new(releaser.project), releaser.clouds.down());
+    let (mut watch, mut down) = (Watch::new(releaser.project), releaser.clouds.down(true));
     let (mut is_due, mut is_first, mut has_failed, mut has_said_why_it_waits) = (true, true, false, false);
 
     while !releaser.must_stop.load(Ordering::SeqCst) {
@@ -106,13 +106,13 @@ fn release_after_each_edit(releaser: &mut Releaser<'_>, ui: &mut Ui, began: Inst
         ui.check();
 
         // The last release may have failed for the lack of a cloud that is back.
-        let has_cloud_returned = std::mem::replace(&mut down, releaser.clouds.down()).len() > down.len();
+        let has_cloud_returned = std::mem::replace(&mut down, releaser.clouds.down(true)).len() > down.len();
         is_due |= has_cloud_returned && (has_failed || releaser.has_to_catch_up());
 
         if watch.has_changed() {
             // An editor or git may still be writing other files, so the release begins when a check finds nothing new.
             is_due = true;
-        } else if is_due && let Some(home) = releaser.home_that_is_down() {
+        } else if is_due && let Some(home) = releaser.lost_home() {
             if !std::mem::replace(&mut has_said_why_it_waits, true) {
                 say(&format!("The release waits until {home}, the home cloud, is up again."));
             }

@@ -82,6 +82,8 @@ pub(crate) struct Accounts {
     prepared: RefCell<BTreeSet<Provider>>,
     /// The resources of stores that an interruption has left half created. Terraform would replace them.
     tainted: RefCell<BTreeMap<Provider, Vec<String>>>,
+    /// The addresses of the functions on Lambda that the last plan would create.
+    uncreated: RefCell<Vec<String>>,
     /// The number of the account at each provider.
     numbers: BTreeMap<String, String>,
     has_lease: Cell<bool>,
@@ -134,6 +136,7 @@ impl Accounts {
             own_files: RefCell::new(Some(access.own_files)),
             prepared: RefCell::default(),
             tainted: RefCell::default(),
+            uncreated: RefCell::default(),
             numbers: BTreeMap::new(),
             has_lease: Cell::new(false),
             has_fetched: Cell::new(false),
@@ -317,13 +320,46 @@ impl Accounts {
 
     /// Adds resources that exist to Terraform's state. Returns whether their ids could be told.
     fn import(&self, root: &Inputs, failure: &Messages) -> Result<bool, Trouble> {
-        let ids =
-            imports::ids(&self.terraform, &self.folder.root(root.provider), &failure.existing, &self.numbers);
-        for (address, id) in &ids {
-            say(&format!("  adopting {address}, which an interrupted release has created"));
-            self.run(root, &["import", "-no-color", address, id], &[])?.succeeded(root)?;
-        }
+        let ids = self.ids(root, &failure.existing);
+        ids.iter().try_for_each(|(address, id)| self.import_one(root, address, id)?)?;
         Ok(!ids.is_empty())
+    }
+
+    /// Adds the functions on Lambda that an interrupted release may have created to Terraform's state. Their creation would not
+    /// fail at once: the provider repeats it for minutes, for one function after the other.
+    fn import_functions(
+        &self,
+        root: &Inputs,
+        targets: &[String],
+        begun: &BTreeSet<Module>,
+    ) -> Result<(), Trouble> {
+        let is_due = |address: &mut String| {
+            let module =
+                module_of(address).filter(|module| root.provider == Provider::AWS && begun.contains(module));
+            module.is_some_and(|module| {
+                targets.is_empty() || targets.contains(address) || targets.contains(&module.address())
+            })
+        };
+        let due = BTreeMap::from_iter(
+            self.uncreated.borrow_mut().extract_if(.., is_due).map(|address| (address, String::new())),
+        );
+        if due.is_empty() {
+            return Ok(());
+        }
+
+        say("  looking for functions that an interrupted release has created");
+        // The import of a function that does not exist fails.
+        self.ids(root, &due).iter().try_for_each(|(address, id)| self.import_one(root, address, id).map(drop))
+    }
+
+    fn ids(&self, root: &Inputs, existing: &BTreeMap<String, String>) -> Vec<(String, String)> {
+        imports::ids(&self.terraform, &self.folder.root(root.provider), existing, &self.numbers)
+    }
+
+    /// The inner result says whether Terraform has found the resource.
+    fn import_one(&self, root: &Inputs, address: &str, id: &str) -> Result<Result<(), Trouble>, Trouble> {
+        let imported = self.run(root, &["import", "-no-color", address, id], &[])?.succeeded(root);
+        Ok(imported.map(|_| say(&format!("  adopted {address}, which an interrupted release had created"))))
     }
 
     fn run(&self, root: &Inputs, arguments: &[&str], targets: &[String]) -> Result<Messages, Trouble> {
@@ -390,16 +426,25 @@ impl Target for Accounts {
             change.action = Action::Update;
         }
         self.tainted.borrow_mut().insert(provider, messages.tainted);
+
+        if provider == Provider::AWS {
+            let is_new =
+                |change: &&Change| change.kind == "aws_lambda_function" && change.action == Action::Create;
+            self.uncreated.replace(
+                messages.changes.iter().filter(is_new).map(|change| change.address.clone()).collect(),
+            );
+        }
         Ok(messages.changes)
     }
 
-    fn apply(
-        &self,
-        root: &Inputs,
-        targets: &[String],
-        is_ours: &dyn Fn(&Module) -> bool,
-    ) -> Result<(), Trouble> {
+    fn apply(&self, root: &Inputs, targets: &[String], begun: &BTreeSet<Module>) -> Result<(), Trouble> {
         self.untaint(root)?;
+        self.import_functions(root, targets, begun)?;
+
+        // The names of functions and users have digits that only this deployment has. Anything else may be somebody's own.
+        let is_ours = |module: &Module| {
+            matches!(module, Module::Functions { .. } | Module::Identity) || begun.contains(module)
+        };
 
         // Each round gets as far as the resources that depend on the adopted ones.
         loop {

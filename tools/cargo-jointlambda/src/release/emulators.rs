@@ -8,7 +8,7 @@ pub(crate) mod settings;
 
 use std::{
     cell::{Cell, RefCell},
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     env,
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
@@ -38,6 +38,7 @@ pub(crate) struct Memory {
     /// The output folder.
     folder: PathBuf,
     saved: RefCell<(Record, Files)>,
+    outputs: RefCell<BTreeMap<Provider, Arguments>>,
 }
 
 /// The emulators, for the time of one release.
@@ -47,7 +48,6 @@ pub(crate) struct Emulators<'e> {
     must_stop: &'e AtomicBool,
     agent: Agent,
     cli: DeployedCli,
-    outputs: RefCell<BTreeMap<Provider, Arguments>>,
     is_broken: Cell<bool>,
 }
 
@@ -58,7 +58,7 @@ impl Memory {
         deployment.form = Form::Managed;
 
         let saved = (Record::new(signing_secret, deployment), Files::read(&folder, |_| true)?);
-        Ok(Memory { folder, saved: RefCell::new(saved) })
+        Ok(Memory { folder, saved: RefCell::new(saved), outputs: RefCell::default() })
     }
 
     pub(crate) fn record(&self) -> Record {
@@ -91,7 +91,6 @@ impl<'e> Emulators<'e> {
             must_stop,
             agent: Agent::start(&cli, session.environment[SETTINGS_VARIABLE].as_ref(), Some(&session))?,
             cli: DeployedCli::on_emulators(cli, session),
-            outputs: RefCell::default(),
             is_broken: Cell::new(false),
         })
     }
@@ -105,7 +104,7 @@ impl<'e> Emulators<'e> {
     fn evaluate(&self, root: &Inputs) -> Result<Plan, Trouble> {
         let plan =
             self.clouds.evaluate(root.provider, &self.folder().join(root.provider.id()), &root.variables)?;
-        self.outputs.borrow_mut().insert(root.provider, plan.outputs.clone());
+        self.memory.outputs.borrow_mut().insert(root.provider, plan.outputs.clone());
         Ok(plan)
     }
 }
@@ -137,7 +136,7 @@ impl Target for Emulators<'_> {
         Ok(changes.filter_map(change).collect())
     }
 
-    fn apply(&self, root: &Inputs, targets: &[String], _: &dyn Fn(&Module) -> bool) -> Result<(), Trouble> {
+    fn apply(&self, root: &Inputs, targets: &[String], _: &BTreeSet<Module>) -> Result<(), Trouble> {
         if self.must_stop.load(Ordering::SeqCst) {
             return Err(Trouble::interrupted());
         }
@@ -151,7 +150,8 @@ impl Target for Emulators<'_> {
     }
 
     fn output(&self, provider: Provider, name: &str) -> Value {
-        self.outputs
+        self.memory
+            .outputs
             .borrow()
             .get(&provider)
             .and_then(|outputs| outputs.get(name))
@@ -163,6 +163,10 @@ impl Target for Emulators<'_> {
         let mut environment = self.clouds.endpoints_for(provider);
         environment.insert("RUST_LOG".to_owned(), env::var("RUST_LOG").unwrap_or_else(|_| "info".to_owned()));
         environment
+    }
+
+    fn has_silent_cloud(&self) -> bool {
+        !self.clouds.down(false).is_empty()
     }
 
     fn save(&self, record: &mut Record) -> Result<(), Trouble> {

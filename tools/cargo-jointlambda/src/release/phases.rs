@@ -111,6 +111,10 @@ pub(super) fn order(plans: &Plans, programs: &Programs) -> Vec<Provider> {
 
 /// Waits until the functions of each cloud reach all stores and the functions of the other clouds, with their own keys.
 pub(super) fn check_functions(roots: Roots<'_>) -> Result<(), Trouble> {
+    if roots.target.has_silent_cloud() {
+        return Ok(());
+    }
+
     say("Checking that the functions reach all clouds");
     let request = Request::CheckFunctions(roots.lost.keys().cloned().collect());
 
@@ -123,7 +127,9 @@ pub(super) fn check_functions(roots: Roots<'_>) -> Result<(), Trouble> {
                 .details(problems)
                 .hint("remove the cause, and repeat this command; if a whole cloud is lost, pass its name as `--without CLOUD`"));
         }
-        say(&format!("  not yet: {first}"));
+        if attempt == 1 {
+            say(&format!("  not yet: {first}"));
+        }
         roots.target.pause(BETWEEN_CHECKS);
     }
     Ok(())

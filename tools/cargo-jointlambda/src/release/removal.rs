@@ -1,6 +1,6 @@
 //! The end of a deployment in its accounts. The stores and their state stay, unless the user asks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jointlambda_settings::agent::{Request, Search};
 
@@ -88,8 +88,11 @@ pub(crate) fn destroy_stores(accounts: &Accounts, mut record: Record) -> Result<
         let root = Roots { target: accounts, record: &record, lost: &BTreeMap::new() }.inputs(provider);
 
         // The protection of a store is in its state, so it must be lifted first. What is gone must not come back for that.
-        accounts
-            .apply(&root, &Vec::from_iter(existing.into_iter().map(|change| change.address)), &|_| false)?;
+        accounts.apply(
+            &root,
+            &Vec::from_iter(existing.into_iter().map(|change| change.address)),
+            &BTreeSet::new(),
+        )?;
         accounts.destroy(&root, &[])?;
     }
     accounts.agent().tell(&Request::DeleteBucket)

@@ -74,7 +74,7 @@ impl Roots<'_> {
             return Ok(());
         }
         say(&format!("Applying {what} on {}", provider.name()));
-        self.target.apply(&self.inputs(provider), targets, &|module| is_ours(module, begun))
+        self.target.apply(&self.inputs(provider), targets, begun)
     }
 
     /// Applies a whole root, except what is in a lost region.
@@ -86,7 +86,7 @@ impl Roots<'_> {
                 return Ok(());
             }
         }
-        self.target.apply(&self.inputs(provider), &targets, &|module| is_ours(module, begun))
+        self.target.apply(&self.inputs(provider), &targets, begun)
     }
 
     /// The values of an output of all roots that is a map by workflow.
@@ -201,9 +201,4 @@ impl Roots<'_> {
     fn has_lost_region(self, provider: Provider) -> bool {
         self.lost.values().any(|place| place.provider == provider)
     }
-}
-
-/// The names of functions and users have digits that only this deployment has. Anything else may be somebody's own.
-fn is_ours(module: &Module, begun: &BTreeSet<Module>) -> bool {
-    matches!(module, Module::Functions { .. } | Module::Identity) || begun.contains(module)
 }

@@ -1,6 +1,10 @@
 //! What a release needs from the place where it deploys.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    time::Duration,
+};
 
 use serde::Serialize;
 use serde_json::Value;
@@ -28,19 +32,20 @@ pub(crate) trait Target {
     fn plan(&self, root: &Inputs) -> Result<Vec<Change>, Trouble>;
 
     /// Applies the resources at some addresses with what they depend on, or the whole root if there are no `targets`. A resource
-    /// that exists although the state lacks it is adopted if its module `is_ours`.
-    fn apply(
-        &self,
-        root: &Inputs,
-        targets: &[String],
-        is_ours: &dyn Fn(&Module) -> bool,
-    ) -> Result<(), Trouble>;
+    /// that exists although the state lacks it is adopted, if it can only be ours. `begun` are the modules in which an interrupted
+    /// release may have created such resources.
+    fn apply(&self, root: &Inputs, targets: &[String], begun: &BTreeSet<Module>) -> Result<(), Trouble>;
 
     /// An output of a root as it was last applied, or `null`.
     fn output(&self, provider: Provider, name: &str) -> Value;
 
     /// Environment variables that all functions on a provider need on this target, unless the user sets them.
     fn environment(&self, provider: Provider) -> BTreeMap<String, String>;
+
+    /// Whether the functions of a cloud refuse invocations on purpose, so that the new code cannot be checked.
+    fn has_silent_cloud(&self) -> bool {
+        false
+    }
 
     /// Stores a record, with the files in the folder.
     fn save(&self, record: &mut Record) -> Result<(), Trouble>;

@@ -133,18 +133,18 @@ impl<'a> Releaser<'a> {
 
     /// Whether a cloud that is up has missed a release.
     pub(super) fn has_to_catch_up(&self) -> bool {
-        let down = self.clouds.down();
+        let down = self.clouds.down(true);
         self.memory.behind().iter().any(|name| !down.contains_key(name))
     }
 
-    /// The name of a home cloud that is down. Every release needs the homes.
-    pub(super) fn home_that_is_down(&self) -> Option<String> {
+    /// The name of a home cloud whose stores are down. Every release needs the homes.
+    pub(super) fn lost_home(&self) -> Option<String> {
         let deployment = self.memory.record().deployment;
         let is_home = |place: &Place| {
             let mut homes = deployment.live().filter_map(|version| version.home.as_ref());
             homes.any(|home| home.provider == place.provider && home.region == place.region)
         };
-        self.clouds.down().into_iter().find(|(_, place)| is_home(place)).map(|(name, _)| name)
+        self.clouds.down(true).into_iter().find(|(_, place)| is_home(place)).map(|(name, _)| name)
     }
 
     /// Does everything that changes nothing on the emulators.
@@ -183,7 +183,7 @@ impl<'a> Releaser<'a> {
             render: render::Options { inputs: settings.inputs.clone(), ..render::Options::default() },
             user: "other-cloud".to_owned(),
             rotates_keys: false,
-            lost: self.clouds.down(),
+            lost: self.clouds.down(true),
             commits: Commits::default(),
             care: Care::Rehearsal,
             pruning: Pruning::IdleFor(Duration::ZERO),

@@ -214,11 +214,11 @@ impl Clouds {
         })
     }
 
-    /// The clouds that are down, by their names.
-    pub(crate) fn down(&self) -> BTreeMap<String, Place> {
+    /// The clouds that are down with their stores, or those that are down without them, by their names.
+    pub(crate) fn down(&self, with_stores: bool) -> BTreeMap<String, Place> {
         let state = self.state();
         let mut places = state.places.clone();
-        places.retain(|_, place| state.down.contains_key(place));
+        places.retain(|_, place| state.down.get(place) == Some(&with_stores));
         places
     }
 
