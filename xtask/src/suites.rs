@@ -65,6 +65,8 @@ const FOR_CLOUDS: &[Tool] = &[
     AWS_PROVIDER_6,
 ];
 
+const FOR_DEPLOY: &[Tool] = &[NEXTEST, PS, GIT, HISTORY, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6];
+
 pub(crate) const SUITES: &[Suite] = &[
     Suite {
         name: "core",
@@ -130,6 +132,20 @@ pub(crate) const SUITES: &[Suite] = &[
         steps: steps::clouds,
     },
     Suite {
+        name: "accidents",
+        about: "`cargo jointlambda deploy` with a wrong stage, broken code, an old checkout, a lost runner and a lost cloud",
+        ci: Ci::InTurn,
+        tools: FOR_DEPLOY,
+        steps: steps::accidents,
+    },
+    Suite {
+        name: "adoption",
+        about: "`cargo jointlambda deploy` onto the deployments of earlier releases",
+        ci: Ci::InTurn,
+        tools: FOR_DEPLOY,
+        steps: steps::adoption,
+    },
+    Suite {
         name: "bench",
         about: "the tests of the benchmarks",
         ci: Ci::InTurn,
@@ -145,9 +161,9 @@ pub(crate) const SUITES: &[Suite] = &[
     },
     Suite {
         name: "deploy",
-        about: "`cargo jointlambda deploy` on both clouds: releases, interruptions, a rollback, an adoption, `destroy`",
+        about: "`cargo jointlambda deploy` on both clouds: releases, interruptions, a rollback, a quorum, `destroy`",
         ci: Ci::InTurn,
-        tools: &[NEXTEST, PS, GIT, HISTORY, PYTHON, MINISTACK, TERRAFORM, AWS_PROVIDER_6],
+        tools: FOR_DEPLOY,
         steps: steps::deploy,
     },
     Suite {

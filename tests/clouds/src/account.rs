@@ -210,6 +210,7 @@ macro_rules! serve_selected {
                 $crate::shop::first::Shop, $crate::shop::second::Shop,
                 $crate::review::first::Review, $crate::review::edited::Review, $crate::review::paused::Review,
                 $crate::desk::first::Desk, $crate::desk::second::Desk, $crate::desk::reverted::Desk,
+                $crate::office::open::Office, $crate::office::closed::Office, $crate::office::trio::Trio,
                 $crate::retyped::$provider::old::Retyped, $crate::retyped::$provider::new::Retyped,
                 $crate::studio::first::Studio, $crate::studio::second::Studio,
                 $crate::studio::first::archive::Archive, $crate::studio::second::archive::Archive,

@@ -21,6 +21,7 @@ pub mod kills;
 pub mod lasting;
 pub mod meeting;
 pub mod mixed;
+pub mod office;
 pub mod package;
 pub mod pair;
 pub mod processes;

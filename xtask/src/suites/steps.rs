@@ -22,8 +22,10 @@ const WITH_SDKS: &str = "-p aliyun-emulator -p jointlambda-aliyun -p jointlambda
 /// The filter for those of their tests that wait for Terraform for minutes.
 const WITH_TERRAFORM: &str = "test(/^(guide|aws::examples)::/)";
 
-/// The filter for the tests of `cargo jointlambda deploy` that do so too.
-const OF_DEPLOY: &str = "test(/^deploy::(adoption|frozen|interruption|quorum|releases|safety)::/)";
+/// The filters for the tests of `cargo jointlambda deploy` that do so too.
+const OF_DEPLOY: &str = "test(/^deploy::(interruption|quorum|releases)::/)";
+const OF_ACCIDENTS: &str = "test(/^deploy::safety::/)";
+const OF_ADOPTION: &str = "test(/^deploy::(adoption|frozen)::/)";
 
 /// The filters for the two tests that also compile a package from nothing.
 const ON_GITHUB: &str = "test(/^deploy::github::/)";
@@ -166,17 +168,20 @@ pub(super) fn compat(_: Sample) -> Vec<Step> {
 }
 
 pub(super) fn clouds(sample: Sample) -> Vec<Step> {
+    let slow = [WITH_TERRAFORM, OF_DEPLOY, OF_ACCIDENTS, OF_ADOPTION, ON_GITHUB, OF_QUICKSTART].join(" or ");
     vec![
         deployed_binaries(),
-        Step::new(
-            "the tests",
-            on_emulators(
-                sample,
-                &format!("not ({WITH_TERRAFORM} or {OF_DEPLOY} or {ON_GITHUB} or {OF_QUICKSTART})"),
-            ),
-        ),
+        Step::new("the tests", on_emulators(sample, &format!("not ({slow})"))),
         Step::new("the doctests", sample.doctests(WITH_SDKS)),
     ]
+}
+
+pub(super) fn accidents(sample: Sample) -> Vec<Step> {
+    vec![deployed_binaries(), Step::new("the tests", on_emulators(sample, OF_ACCIDENTS))]
+}
+
+pub(super) fn adoption(sample: Sample) -> Vec<Step> {
+    vec![deployed_binaries(), Step::new("the tests", on_emulators(sample, OF_ADOPTION))]
 }
 
 pub(super) fn bench(sample: Sample) -> Vec<Step> {

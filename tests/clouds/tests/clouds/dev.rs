@@ -10,6 +10,7 @@ use std::{
 };
 
 use jointlambda_cloud_tests::{
+    office::trio::Trio,
     package::{STUB_MANIFEST, tool, write_stubs},
     processes::{self, output},
     review::{edited, first, paused},
@@ -153,8 +154,9 @@ fn on_alibaba_cloud_alone_an_upload_waits_for_its_function_and_old_versions_go()
 
     let first_release = package.path("target/jointlambda-dev/desk/state/releases/1");
     assert!(first_release.exists());
-    write_stubs::<edited::Review>(package.folder.path());
+    write_stubs::<paused::Review>(package.folder.path());
     dev.line_with(&["Released"]);
+    assert!(first_release.exists(), "the previous version stays");
     write_stubs::<edited::Review>(package.folder.path());
     eventually_blocking("the first version to go", || !first_release.exists());
 
@@ -192,6 +194,70 @@ fn a_run_at_a_step_that_an_edit_removes_stays_on_its_version() {
 
     approve(&url);
     dev.line_with(&["published in/waits"]);
+}
+
+#[test]
+fn with_a_quorum_runs_start_and_end_while_the_home_is_lost() {
+    let package = Package::new("");
+    fs::write(package.path("jointlambda.toml"), "[quorum]\nstores = ['AWS', 'ALI', 'WEST']\n").unwrap();
+    write_stubs::<Trio>(package.folder.path());
+    let _dev = package.start();
+    assert!(package.cli("run").ok().contains("AWS and ALI"));
+
+    package.tool("dev down AWS --all").ok();
+    assert!(package.cli("run").ok().contains("ALI and ALI"));
+}
+
+#[test]
+fn an_edit_is_released_without_a_lost_cloud_which_is_caught_up_when_it_is_back() {
+    let package = Package::new("");
+    fs::write(package.path("jointlambda.toml"), format!("state = 'home'\n{UPLOADS}")).unwrap();
+    let dev = package.start();
+
+    package.tool("dev down ALI --all").ok();
+    write_stubs::<edited::Review>(package.folder.path());
+    dev.line_with(&["Released"]);
+    package.tool("dev upload Cargo.toml clips/in/one").ok();
+    approve(&dev.url_after("approve in/one at"));
+    dev.line_with(&["AWS ", "scanned in/one again"]);
+
+    dev.forget_lines();
+    package.tool("dev up ALI").ok();
+    dev.line_with(&["Released"]);
+    package.tool("dev upload Cargo.toml clips/in/two").ok();
+    dev.line_with(&["ALI ", "scanned in/two"]);
+}
+
+#[test]
+fn a_release_that_is_interrupted_in_each_phase_is_finished_by_the_next_start() {
+    let package = Package::new("[clouds.ALI]\nsame_as = 'AWS'\n");
+    let phase = |line: &str| {
+        let dev = package.spawn();
+        dev.line_with(&[line]);
+        dev.interrupt();
+    };
+    phase("Applying the stores");
+
+    let dev = package.start();
+    package.tool("dev upload Cargo.toml clips/in/one").ok();
+    let url = dev.url_after("approve in/one at");
+    dev.interrupt();
+
+    // Each start makes a release, so the one after an interruption in a later phase has new code for an existing version.
+    write_stubs::<edited::Review>(package.folder.path());
+    for line in [
+        "Applying the functions",
+        "Checking that",
+        "Switching the entry",
+        "Migrating",
+        "Applying the checked code",
+    ] {
+        phase(line);
+    }
+
+    let dev = package.start();
+    approve(&url);
+    dev.line_with(&["published in/one again"]);
 }
 
 #[test]
@@ -301,14 +367,19 @@ impl Package {
     }
 
     fn start(&self) -> Dev {
+        let dev = self.spawn();
+        dev.line_with(&["Ready after"]);
+        dev
+    }
+
+    fn spawn(&self) -> Dev {
         let printed = self.path("printed");
-        let file = fs::File::create(&printed).unwrap();
+        fs::write(&printed, "").unwrap();
+        let file = fs::File::options().append(true).open(&printed).unwrap();
         let mut command = self.command(&tool(), "dev --port 0");
         command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file).process_group(0);
 
-        let dev = Dev { process: command.spawn().unwrap(), printed };
-        dev.line_with(&["Ready after"]);
-        dev
+        Dev { process: command.spawn().unwrap(), printed }
     }
 }
 
@@ -329,6 +400,11 @@ impl Dev {
     fn url_after(&self, text: &str) -> String {
         let line = self.line_with(&[text]);
         line.split_whitespace().find(|word| word.starts_with("http://127.0.0.1:")).expect(&line).to_owned()
+    }
+
+    /// From now on, only new lines count.
+    fn forget_lines(&self) {
+        fs::write(&self.printed, "").unwrap();
     }
 
     /// Presses Ctrl-C.

@@ -11,6 +11,7 @@ use jointlambda_cloud_tests::{
     WORKFLOW, desk,
     imaged::Imaged,
     mixed::{Mixed, Workers},
+    office::{self, trio::Trio},
     pair::Pair,
     regions::Regions,
     review,
@@ -49,6 +50,13 @@ fn main() -> ExitCode {
         Ok(selected) if selected == select::<review::paused::Review>().1 => {
             return jointlambda::__program!(review::paused::Review).main();
         }
+        Ok(selected) if selected == select::<office::open::Office>().1 => {
+            return jointlambda::__program!(office::open::Office).main();
+        }
+        Ok(selected) if selected == select::<office::closed::Office>().1 => {
+            return jointlambda::__program!(office::closed::Office).main();
+        }
+        Ok(selected) if selected == select::<Trio>().1 => return jointlambda::__program!(Trio).main(),
         Ok(selected) if selected == select::<Studio>().1 => return jointlambda::__program!(Studio).main(),
         Ok(selected) if selected == select::<Rights>().1 => return jointlambda::__program!(Rights).main(),
         Ok(selected) if selected == select::<Mixed>().1 => return jointlambda::__program!(Mixed).main(),

@@ -17,7 +17,7 @@ use jointlambda_test_support::{
     emulator::Emulator,
     terraform::{AWS_6, Terraform},
 };
-use serde_json::{Map, Value, json};
+use serde_json::json;
 
 pub(super) const REGION: &str = "ap-northeast-1";
 
@@ -28,12 +28,18 @@ pub(super) struct Accounts {
     pub(super) aws: AwsAccount,
     pub(super) ali: Arc<AliyunAccount>,
     pub(super) executions: Executions,
-    /// Whether the services of Alibaba Cloud say that the account has not activated them.
-    pub(super) is_inactive: Arc<Mutex<bool>>,
+    pub(super) on_ali: Arc<Mutex<AliyunStatus>>,
     /// The credentials of an administrator, and the endpoints.
     environment: Variables,
     script: TerraformScript,
     _ministack: Emulator,
+}
+
+/// What Alibaba Cloud says about the account of the credentials.
+pub(super) struct AliyunStatus {
+    pub(super) number: &'static str,
+    /// Whether the account has activated the services.
+    pub(super) is_active: bool,
 }
 
 impl Accounts {
@@ -45,8 +51,8 @@ impl Accounts {
         );
         let executions = Executions::default();
 
-        let is_inactive = Arc::<Mutex<bool>>::default();
-        let others = serve_account_apis(is_inactive.clone());
+        let on_ali = Arc::new(Mutex::new(AliyunStatus { number: "1234567890123456", is_active: true }));
+        let others = serve_account_apis(on_ali.clone());
         let others =
             ["ACCOUNT", "LOG"].map(|name| (format!("ALIBABA_CLOUD_{name}_ENDPOINT"), others.clone()));
         let mut environment = [aws.variables(), ali.variables(), others.into()].concat();
@@ -56,7 +62,7 @@ impl Accounts {
         fs::create_dir_all(&folder).unwrap();
         let terraform = Terraform::new(&folder, Some(AWS_6)).on(&ministack);
         let script = TerraformScript::start(&folder, terraform.variables(), ali.clone());
-        Accounts { aws, ali, executions, is_inactive, environment, script, _ministack: ministack }
+        Accounts { aws, ali, executions, on_ali, environment, script, _ministack: ministack }
     }
 
     /// A command with the credentials of both accounts.
@@ -108,15 +114,13 @@ impl Accounts {
 }
 
 /// Answers for STS, RAM, the management of TableStore, and Log Service.
-fn serve_account_apis(is_inactive: Arc<Mutex<bool>>) -> String {
+fn serve_account_apis(status: Arc<Mutex<AliyunStatus>>) -> String {
     exchange::serve(move |asked| {
         let is_identity = asked.header("x-acs-action") == Some("GetCallerIdentity");
-        let (status, body) = match *is_inactive.lock().unwrap() && !is_identity {
-            true => (403, json!({ "Code": "UserDisable", "Message": "The service is not enabled." })),
-            false => (
-                200,
-                json!({ "AccountId": "1234567890123456", "Arn": "acs:ram::1234567890123456:user/admin" }),
-            ),
+        let AliyunStatus { number, is_active } = *status.lock().unwrap();
+        let (status, body) = match is_active || is_identity {
+            true => (200, json!({ "AccountId": number, "Arn": format!("acs:ram::{number}:user/admin") })),
+            false => (403, json!({ "Code": "UserDisable", "Message": "The service is not enabled." })),
         };
         Some(exchange::http(status, &[], body.to_string().as_bytes()))
     })

@@ -1,9 +1,6 @@
 //! A release is interrupted in each of its phases, while a client keeps starting runs.
 
 use std::{
-    io::{BufRead as _, BufReader},
-    os::unix::process::CommandExt as _,
-    process::Stdio,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -11,22 +8,20 @@ use std::{
     time::Duration,
 };
 
-use jointlambda_cloud_tests::{
-    desk::{first, second},
-    processes,
-};
+use jointlambda_cloud_tests::desk::{first, second};
 use jointlambda_test_support::eventually;
 use rustix::process::Signal;
-use tokio::task::block_in_place;
 
 use super::{Accounts, Checkout, version_in};
 
 /// Each attempt gets its signal after it has printed lines that begin with these texts, and so gets further than the one before.
-const INTERRUPTIONS: [(&[&str], Signal); 7] = [
+const INTERRUPTIONS: [(&[&str], Signal); 9] = [
     (&["Planning on AWS"], Signal::INT),
     (&["Applying the stores and the keys on AWS", "  [1/"], Signal::INT),
     (&["Applying the functions on AWS", "  [3/"], Signal::INT),
     (&["Applying the functions on AWS", "  [1/"], Signal::KILL),
+    (&["Checking that the functions"], Signal::INT),
+    (&["Applying the checked code on"], Signal::INT),
     (&["Switching the entry points on AWS", "  [1/"], Signal::TERM),
     (&["Migrating"], Signal::INT),
     (&["Deleting the old keys"], Signal::INT),
@@ -50,16 +45,13 @@ async fn a_release_that_is_interrupted_in_each_phase_refuses_no_start_and_is_fin
     for ((lines, signal), [checkout, other]) in
         INTERRUPTIONS.into_iter().zip([[&laptop, &runner], [&runner, &laptop]].iter().cycle())
     {
-        block_in_place(|| interrupt(checkout, lines, signal));
+        checkout.interrupt("deploy --yes --rotate-keys", lines, signal);
 
         // Terraform outlives a tool that is killed, and keeps the lease until its state is saved.
         if signal == Signal::KILL {
             other.try_to("deploy --yes").fails_with("another release holds the lease");
         }
-        eventually("the lease to be free", async || {
-            !other.try_to("destroy --dry-run").said.contains("holds the lease")
-        })
-        .await;
+        other.wait_for_lease().await;
     }
 
     let released = laptop.deploy("");
@@ -90,22 +82,6 @@ async fn a_release_that_is_interrupted_in_each_phase_refuses_no_start_and_is_fin
 
     laptop.post_price(&waiting).await;
     assert_eq!(laptop.result("waits", "").await, 202);
-}
-
-/// Runs `deploy`, and sends its process group a signal, as a terminal does.
-fn interrupt(checkout: &Checkout<'_>, after_lines: &[&str], signal: Signal) {
-    let mut command = checkout.changing("deploy --yes --rotate-keys");
-    let mut deploy = command.stderr(Stdio::piped()).process_group(0).spawn().unwrap();
-    let mut lines = BufReader::new(deploy.stderr.take().unwrap())
-        .lines()
-        .map_while(Result::ok)
-        .inspect(|line| println!("{line}"));
-
-    for start in after_lines {
-        assert!(lines.any(|line| line.starts_with(start)), "`deploy` has ended without `{start}`");
-    }
-    assert!(processes::signal_group(deploy.id(), signal));
-    assert!(!deploy.wait().unwrap().success());
 }
 
 /// Starts runs through the HTTP API, without ever repeating a request. Returns their keys.

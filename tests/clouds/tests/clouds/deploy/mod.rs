@@ -2,24 +2,31 @@
 
 mod accounts;
 mod adoption;
+mod frozen;
+mod frozen_folders;
 mod github;
 mod interruption;
 mod machine;
 mod one_cloud;
 mod quickstart;
+mod quorum;
 mod releases;
+mod safety;
 
 use std::{
     fs,
+    io::{BufRead as _, BufReader},
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
-    process::Command,
+    process::{Command, Stdio},
 };
 
 use jointlambda_cloud_tests::{
     package::{STUB_MANIFEST, tool, write_stubs},
-    processes::output,
+    processes::{self, output},
 };
 use jointlambda_test_support::eventually;
+use rustix::process::Signal;
 use serde_json::Value;
 use tokio::task::block_in_place;
 
@@ -66,7 +73,11 @@ impl<'a> Checkout<'a> {
         let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "x86_64" };
         let mut text = self.read(file).replace("x86_64", architecture);
 
+        // A stage has inherited these sections.
         for (provider, more) in [("aws", "https_only = false\n"), ("aliyun", "")] {
+            if text.contains(&format!("[deploy.{provider}")) {
+                continue;
+            }
             text += &format!("\n[deploy.{provider}]\n{more}");
             for (name, value) in self.accounts.environment_on(provider) {
                 text += &format!("environment.{name} = {value:?}\n");
@@ -80,20 +91,15 @@ impl<'a> Checkout<'a> {
         write_stubs::<A>(&self.folder);
     }
 
+    fn commit(&self) {
+        self.git(&["add", "."]);
+        let line = "-c user.name=test -c user.email=test@localhost commit --quiet --no-gpg-sign -m Release";
+        self.git(&Vec::from_iter(line.split(' ')));
+    }
+
     /// Commits everything, and clones the repository into another folder.
     fn fresh_clone(&self) -> Checkout<'a> {
-        self.git(&["add", "."]);
-        self.git(&[
-            "-c",
-            "user.name=test",
-            "-c",
-            "user.email=test@localhost",
-            "commit",
-            "--quiet",
-            "--no-gpg-sign",
-            "-m",
-            "Release",
-        ]);
+        self.commit();
 
         let folder = self.accounts.executions.folder().join("runner/work");
         self.git(&["clone", "--quiet", ".", folder.to_str().unwrap()]);
@@ -123,6 +129,38 @@ impl<'a> Checkout<'a> {
             block_in_place(|| output(&mut self.changing(&format!("deploy --yes --json {flags}"))));
         assert_eq!(code, Some(0), "{stderr}");
         serde_json::from_str(&stdout).expect("stdout has only the report")
+    }
+
+    /// Runs a command, and sends its process group a signal, as a terminal does, after lines that begin with these texts.
+    fn interrupt(&self, line: &str, after_lines: &[&str], signal: Signal) {
+        block_in_place(|| {
+            let mut deploy = self.changing(line).stderr(Stdio::piped()).process_group(0).spawn().unwrap();
+            let lines = BufReader::new(deploy.stderr.take().unwrap()).lines();
+            let mut lines = lines.map_while(Result::ok).inspect(|line| println!("{line}"));
+
+            for start in after_lines {
+                assert!(lines.any(|line| line.starts_with(start)), "`deploy` has ended without `{start}`");
+            }
+            assert!(processes::signal_group(deploy.id(), signal));
+            assert!(!deploy.wait().unwrap().success());
+        });
+    }
+
+    async fn wait_for_lease(&self) {
+        let is_free = async || !self.try_to("destroy --dry-run").said.contains("holds the lease");
+        eventually("the lease to be free", is_free).await;
+    }
+
+    /// Sends requests to the package's CLI as `deploy` does, and returns the responses.
+    fn ask_agent(&self, requests: &[Value]) -> Vec<Value> {
+        self.write("target/requests", &Vec::from_iter(requests.iter().map(Value::to_string)).join("\n"));
+        let mut agent = self.accounts.command(self.folder.join("target/debug/desk"));
+        agent.current_dir(&self.folder).args(["--deploy-agent", "jointlambda.toml"]);
+        agent.stdin(fs::File::open(self.folder.join("target/requests")).unwrap());
+
+        let stdout = String::from_utf8(block_in_place(|| agent.output()).unwrap().stdout).unwrap();
+        let responses = stdout.lines().filter_map(|line| line.strip_prefix("jointlambda-agent: "));
+        responses.map(|line| serde_json::from_str::<Result<Value, String>>(line).unwrap().unwrap()).collect()
     }
 
     /// Runs the package's CLI, as it was last compiled, in a folder below the package.

@@ -12,7 +12,7 @@ async fn stages_share_an_account_and_nothing_else() {
     let accounts = Accounts::new().await;
     let checkout = Checkout::new::<first::Desk>(&accounts);
     checkout.init(None, ON_ALIYUN);
-    checkout.init(Some("dev"), ON_ALIYUN);
+    checkout.init(Some("dev"), "");
 
     let planned = checkout.deploy("--dry-run");
     assert!(planned["changes"]["aliyun"].as_array().unwrap().len() > 10, "{planned}");
@@ -83,10 +83,10 @@ async fn each_mistake_gets_one_error_before_anything_changes() {
     );
     assert!(said.matches("error: ").count() == 1 && !said.contains("Compiling"), "{said}");
 
-    *accounts.is_inactive.lock().unwrap() = true;
+    accounts.on_ali.lock().unwrap().is_active = false;
     let said = checkout.try_to("deploy --yes").said;
     assert!(said.contains("activate TableStore") && said.contains("activate Log Service"), "{said}");
-    *accounts.is_inactive.lock().unwrap() = false;
+    accounts.on_ali.lock().unwrap().is_active = true;
 
     checkout.try_to("deploy").fails_with("pass `--yes`");
     checkout.try_to("deploy --yes --rotate-keys").fails_with("no keys to rotate");
@@ -108,11 +108,44 @@ async fn each_mistake_gets_one_error_before_anything_changes() {
     for (from, to, cause) in [
         ("-state-", "-other-state-", "has no state of `deploy`"),
         ("bucket = \"desk-", "bucket = \"other-desk-", "has the bucket `other-desk-"),
-        ("table = \"jl-", "table = \"jm-", "the store of the earlier deployment"),
-        ("[clouds.AWS]\nsame_as = \"ALI\"\n", "", "lacks the names for a cloud"),
+        ("table = \"jl-", "table = \"jm-", "is not the deployed one"),
+        ("[clouds.AWS]\nsame_as = \"ALI\"\n", "", "lacks the names for the cloud"),
     ] {
         checkout.write("jointlambda.toml", &settings.replacen(from, to, 1));
         checkout.try_to("deploy --yes").fails_with(cause);
     }
     assert_eq!(accounts.contents().await, deployed);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_folder_that_was_applied_by_hand_is_adopted_with_its_open_run() {
+    let accounts = Accounts::new().await;
+    let checkout = Checkout::new::<first::Desk>(&accounts);
+    checkout.write("jointlambda.toml", "[clouds.AWS]\nsame_as = \"ALI\"\n");
+    checkout.run(&mut checkout.tool("init")).ok();
+    checkout.write("jointlambda.toml", &checkout.read("jointlambda.toml").replace("debian11", "debian12"));
+    checkout.run(&mut checkout.tool("build --profile dev")).ok();
+
+    let secret = "0123456789abcdef".repeat(4);
+    let mut apply = accounts.command(accounts.terraform());
+    apply.arg(format!("-chdir={}/deploy/aliyun", checkout.folder.display())).args(["apply", "-auto-approve"]);
+    apply
+        .env("TF_VAR_keys", &secret)
+        .env("TF_VAR_environment", json!(accounts.environment_on("aliyun")).to_string());
+    // The stand-in follows no dependencies, so the functions get the URL for signals only in a second round.
+    for _ in 0..2 {
+        checkout.run(&mut apply).ok();
+    }
+
+    checkout.run(accounts.command("cargo").arg("build").current_dir(&checkout.folder)).ok();
+    let mut start = accounts.command(checkout.folder.join("target/debug/desk"));
+    start.args("run order --detach --id waits --input \"waits\" --target clouds".split(' '));
+    checkout.run(start.env("JOINTLAMBDA_KEYS", &secret).current_dir(&checkout.folder)).ok();
+    let url = accounts.executions.noted("waits: ").await;
+
+    let adopted = checkout.deploy("--adopt deploy");
+    assert_eq!(adopted["earlier"], json!([]), "the same source is the same version");
+    assert_eq!(checkout.deploy("")["changes"]["aliyun"], json!([]));
+    checkout.post_price(&url).await;
+    assert_eq!(checkout.result("waits", "").await, 201);
 }
