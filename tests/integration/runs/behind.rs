@@ -159,7 +159,7 @@ fn a_call_without_a_failover_waits_until_its_cloud_has_caught_up() {
         set_behind(&[]).await;
         sweep_for_hours().await;
         assert!(world.sent_to_ali() > 1);
-        assert_eq!(timeout(MINUTE, client.run("during", 0)).await.unwrap().unwrap(), 5);
+        assert_eq!(timeout(MINUTE, client.run("during", 2)).await.unwrap().unwrap(), 5);
     });
 }
 
