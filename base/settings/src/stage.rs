@@ -61,20 +61,36 @@ pub fn missing(stage: &Table, package: &Table) -> Vec<Inherited> {
     options
 }
 
-/// Refuses the settings of a stage that name a bucket of another deployment. Each file comes with its name.
+/// Refuses the settings of a stage that name a bucket or a table of another deployment. Each file comes with its name.
 ///
 /// # Errors
-/// Both files name one bucket, so a release of the stage would change the other deployment.
+/// Both files name one bucket or one table, so a release of the stage would change the other deployment.
 pub fn check_apart(stage: (&str, &File), other: (&str, &File)) -> Result<(), Mistake> {
     let is_shared = |(_, bucket): &(String, &String)| buckets(other.1).any(|(_, theirs)| theirs == *bucket);
-    let Some((section, bucket)) = buckets(stage.1).find(is_shared) else { return Ok(()) };
+    let of_bucket = buckets(stage.1).find(is_shared).map(|(section, bucket)| (section, "bucket", bucket));
+    let Some((section, kind, name)) = of_bucket.or_else(|| shared_table(stage.1, other.1)) else {
+        return Ok(());
+    };
 
-    let flag = stage.1.stage().map(|name| format!(" --stage {name}")).unwrap_or_default();
     let keys = if section == "deploy" { "`bucket`" } else { "`table` and `bucket`" };
+    let other_account =
+        if kind == "table" { "; if the stage is in another account, name that as `account`" } else { "" };
     Err(Mistake::new(
-        format!("`[{section}]` in {} has the bucket `{bucket}`, which belongs to {}", stage.0, other.0),
-        format!("remove {keys} from that section, and run `cargo jointlambda init{flag}`"),
+        format!("`[{section}]` in {} has the {kind} `{name}`, which belongs to {}", stage.0, other.0),
+        format!(
+            "remove {keys} from that section, and run `cargo jointlambda init` with the stage's `--stage`{other_account}"
+        ),
     ))
+}
+
+/// A table that both files name, with its section. Another account or region may have a table of the same name.
+fn shared_table<'f>(stage: &'f File, other: &File) -> Option<(String, &'static str, &'f String)> {
+    stage.clouds.iter().find_map(|(name, own)| {
+        let (table, theirs) = (own.table.as_ref()?, other.clouds.get(name)?);
+        let is_elsewhere =
+            own.region != theirs.region || own.account.is_some() && own.account != theirs.account;
+        (own.table == theirs.table && !is_elsewhere).then(|| (format!("clouds.{name}"), "table", table))
+    })
 }
 
 /// The buckets that a file names, each with its section.
@@ -174,13 +190,21 @@ mod tests {
     }
 
     #[test]
-    fn a_stage_may_name_no_bucket_of_production() {
+    fn a_stage_may_name_no_store_of_production() {
         let check = |stage: &str| {
             let [stage, package] = [stage, PACKAGE].map(|text| File::read(text).unwrap());
             check_apart(("dev.toml", &stage), ("main.toml", &package)).map_err(|mistake| mistake.what)
         };
 
-        assert_eq!(check("clouds.AWS = { table = 'orders', bucket = 'orders-2' }"), Ok(()));
+        assert_eq!(
+            check("clouds.AWS = { table = 'orders', bucket = 'orders-2', account = '999988887777' }"),
+            Ok(())
+        );
+        assert!(
+            check("clouds.AWS = { table = 'orders', bucket = 'orders-2' }")
+                .unwrap_err()
+                .contains("has the table")
+        );
         assert!(check("clouds.AWS.bucket = 'orders-1'").unwrap_err().contains("belongs to main.toml"));
 
         let copied = "deploy = { provider = 'aws', region = 'us-east-1', bucket = 'orders-state' }";

@@ -159,21 +159,21 @@ fn load(
 }
 
 fn folder(args: &BuildArgs, project: &Project) -> PathBuf {
-    match (&args.out, &args.settings.stage) {
+    match (&args.out, args.settings.named_stage()) {
         (Some(out), _) => env::current_dir().unwrap_or_default().join(out),
         (None, Some(stage)) => project.root.join(format!("deploy-{stage}")),
         (None, None) => project.root.join("deploy"),
     }
 }
 
-/// A folder keeps its stage without the flag, unless another file is named. The stage then has a file of its own, unless the
+/// A folder that `--out` names keeps its stage without the flag, unless another file is named. The stage then has a file of its own, unless the
 /// package's file has that stage.
 fn settings_flags(
     args: &BuildArgs,
     project: &Project,
     earlier: &Deployment,
 ) -> Result<SettingsArgs, Trouble> {
-    if args.settings.settings.is_some() {
+    if args.settings.settings.is_some() || args.out.is_none() {
         return Ok(args.settings.clone());
     }
 
@@ -197,7 +197,7 @@ fn refuse_old_default_folder(
     out: &Path,
 ) -> Result<(), Trouble> {
     let name = with_hyphens(programs.described().expect("a program is compiled").owner());
-    let stage = args.settings.stage.as_ref().map(|stage| format!(".{stage}")).unwrap_or_default();
+    let stage = args.settings.suffix();
     let old = programs.project.target_directory.join("jointlambda").join(name + &stage);
 
     if args.out.is_some() || earlier.owner.is_some() || !old.join(MANIFEST).exists() {

@@ -22,7 +22,7 @@ use crate::{
 /// Runs the command. It contacts no cloud, and keeps everything that the settings say already.
 pub(crate) fn run(args: &DeploymentArgs) -> Result<(), Trouble> {
     let project = project::find(&args.compile)?;
-    let (path, stage) = (settings_file::path(&project, &args.settings), args.settings.stage.as_deref());
+    let (path, stage) = (settings_file::path(&project, &args.settings), args.settings.named_stage());
     let before = read_text(&path)?.unwrap_or_default();
     let mut draft = Draft::new(&before).map_err(|trouble| trouble.about_settings(&path))?;
 

@@ -92,6 +92,19 @@ pub(crate) struct SettingsArgs {
 }
 
 impl SettingsArgs {
+    /// The stage of the flag, or else the one in the name of the file.
+    pub(crate) fn named_stage(&self) -> Option<&str> {
+        let in_name = || {
+            self.settings.as_ref()?.file_name()?.to_str()?.strip_prefix("jointlambda.")?.strip_suffix(".toml")
+        };
+        self.stage.as_deref().or_else(|| in_name().filter(|name| jointlambda_settings::is_stage(name)))
+    }
+
+    /// What follows the names of that stage's folders.
+    pub(crate) fn suffix(&self) -> String {
+        self.named_stage().map(|stage| format!(".{stage}")).unwrap_or_default()
+    }
+
     /// These flags as the user would type them, each after a space.
     pub(crate) fn flags(&self) -> String {
         let stage = self.stage.iter().map(|stage| format!(" --stage {stage}"));

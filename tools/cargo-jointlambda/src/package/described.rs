@@ -120,7 +120,10 @@ impl Described {
         })?;
         if !output.status.success() {
             let said = String::from_utf8_lossy(&output.stderr);
-            let last = said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("it says nothing");
+            let last = said
+                .lines()
+                .rfind(|line| !line.trim().is_empty() && !line.starts_with("note: "))
+                .unwrap_or("it says nothing");
             let last = last.trim_start_matches("error: ");
             let failed = Trouble::new(format!("`{bin} {DESCRIBE}` failed ({}): {last}", output.status));
             // The program has described itself before, so the settings must be wrong.

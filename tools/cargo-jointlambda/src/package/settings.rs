@@ -92,7 +92,7 @@ impl Settings {
                     "`[clouds.{}]` in {FILE} is of {other}, not of `{stage}`",
                     def.name
                 ))
-                .hint(format!("remove that section, and run `cargo jointlambda init --stage {stage}`")));
+                .hint(format!("if that is not the file of another deployment, remove that section; then run `cargo jointlambda init --stage {stage}`")));
             }
             if !sections.contains_key(def.name) {
                 let section = fresh(described.owner(), def, "", stage.or(of_file.as_deref()));

@@ -68,6 +68,8 @@ impl SettingsFile {
         if missing.is_empty() {
             return Ok(file);
         }
+
+        file.require_file()?;
         Err(Trouble::new(format!("{} says nothing about some options of {FILE}", shown(&file.path)))
             .details(missing.iter().map(|option| option.path.join(".")))
             .hint(format!(
@@ -106,22 +108,32 @@ impl SettingsFile {
         };
         let mut clouds = described.all_declared().into_iter();
 
-        match clouds.find(|cloud| cloud.provider.row().storage != Storage::Database && !is_named(cloud.name))
-        {
-            None => self.with_any_names(described),
-            Some(cloud) => Err(Trouble::new(format!(
-                "{} lacks the names for the cloud `{}`",
-                shown(&self.path),
-                cloud.name
-            ))
-            .hint(format!("run `{}`, and commit that file", self.init_command()))),
-        }
+        let Some(cloud) =
+            clouds.find(|cloud| cloud.provider.row().storage != Storage::Database && !is_named(cloud.name))
+        else {
+            return self.with_any_names(described);
+        };
+
+        self.require_file()?;
+        Err(Trouble::new(format!("{} lacks the names for the cloud `{}`", shown(&self.path), cloud.name))
+            .hint(format!("run `{}`, and commit that file", self.init_command())))
     }
 
     /// The settings of a workflow, with examples in place of the names that the file lacks.
     pub(crate) fn with_any_names(&self, described: &Described) -> Result<Settings, Trouble> {
         Settings::complete(&self.text, described, self.stage.as_deref())
             .map_err(|trouble| trouble.about_settings(&self.path))
+    }
+
+    /// Refuses a file that does not exist. New names would not be those of the stores that the file had.
+    pub(crate) fn require_file(&self) -> Result<(), Trouble> {
+        if !self.text.is_empty() || self.path.exists() {
+            return Ok(());
+        }
+        Err(Trouble::new(format!("{} does not exist", shown(&self.path))).hint(format!(
+            "restore that file if its deployment exists; for a new deployment, run `{}`, and commit that file",
+            self.init_command()
+        )))
     }
 
     /// The section `[deploy.PROVIDER]`.
@@ -148,7 +160,8 @@ pub(crate) fn path(project: &Project, args: &SettingsArgs) -> PathBuf {
 
 /// The package's own settings, if the flags choose those of one of its stages.
 pub(crate) fn text_to_inherit(project: &Project, args: &SettingsArgs) -> Result<Option<String>, Trouble> {
-    if args.stage.is_none() || args.settings.is_some() {
+    let is_of_stage = |stage| path(project, args) == project.root.join(file_name(Some(stage)));
+    if !args.named_stage().is_some_and(is_of_stage) {
         return Ok(None);
     }
     read_text(&project.root.join(FILE))

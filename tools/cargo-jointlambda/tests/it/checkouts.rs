@@ -65,7 +65,7 @@ fn only_init_makes_up_names_and_a_checkout_at_another_path_gets_the_same_ones() 
         let error = refusal(&first, flags);
         let init = [&["cargo jointlambda init"], flags].concat().join(" ");
         assert!(
-            error.contains(&format!("{file} lacks the names")) && error.contains(&format!("`{init}`")),
+            error.contains(&format!("{file} does not exist")) && error.contains(&format!("`{init}`")),
             "{error}"
         );
         assert!(!first.path(file).exists() && !first.path(out).exists());
@@ -181,6 +181,17 @@ fn the_folder_of_a_stage_keeps_to_its_file_without_the_flag() {
 
     assert_eq!(report["stores"][0]["table"], "two-seas-dev");
     assert_eq!(project.read("deploy-dev/aws/01234567/jointlambda.toml"), project.read(OF_STAGE));
+}
+
+#[test]
+fn a_plain_build_does_not_become_that_of_a_stage() {
+    let project = Project::new();
+    project.init(&STAGE);
+    project.build(&["--stage", "dev", "--out", "deploy"]);
+
+    let error = refusal(&project, &[]);
+
+    assert!(error.contains("deploy belongs to the stage `dev`"), "{error}");
 }
 
 #[test]
