@@ -103,6 +103,11 @@ impl Deployment {
         self.versions.values().filter(|version| version.is_live())
     }
 
+    /// Those among them that have passed their check.
+    pub(crate) fn checked(&self) -> impl Iterator<Item = &Version> {
+        self.versions.values().filter(|version| version.serves())
+    }
+
     /// The functions that exist on a provider, each with their version.
     pub(crate) fn functions_on(&self, provider: Provider) -> impl Iterator<Item = (&Version, &Functions)> {
         let all = self.live().flat_map(|version| version.functions.iter().map(move |own| (version, own)));
@@ -219,6 +224,18 @@ impl Deployment {
         self.remove_pruned(|_, pruned_at| now.duration_since(pruned_at).is_ok_and(|age| age >= retention));
     }
 
+    /// Forgets a provider on which no version has functions any more. Terraform's state still has what was created there.
+    pub(crate) fn forget_provider(&mut self, provider: Provider) {
+        self.roots.remove(&provider);
+        self.roots.values_mut().for_each(|root| _ = root.others.remove(&provider));
+        self.keys = CloudKeys::None;
+
+        self.versions
+            .values_mut()
+            .for_each(|version| version.functions.retain(|own| own.provider != provider));
+        self.versions.retain(|_, version| version.is_live() || !version.functions.is_empty());
+    }
+
     /// Removes everything but the stores.
     pub(crate) fn keep_only_stores(&mut self) {
         let now = SystemTime::now();
@@ -238,7 +255,7 @@ impl Deployment {
     /// versions are there, because Terraform creates them first. But all that serves runs is still as it is in `serving`.
     pub(crate) fn before_check(&self, serving: &Deployment) -> Deployment {
         let mut stored = self.clone();
-        for version in serving.live().filter(|version| version.status != Status::Unchecked) {
+        for version in serving.checked() {
             stored.versions.insert(version.id.clone(), version.clone());
         }
 

@@ -30,7 +30,7 @@ use crate::{
         self,
         terraform::{events::name_beside, root::LOG_RETENTION_DAYS},
     },
-    terminal::{self, failed_to, shown},
+    terminal::{self, failed_to, say, shown},
     trouble::{Trouble, quoted},
 };
 
@@ -48,11 +48,17 @@ pub(crate) fn run(args: &DeployArgs) -> Result<(), Trouble> {
     };
 
     let mut accounts = open(project, settings, deployment, &args.apply, true)?;
-    let adoption = args
-        .adopt
-        .as_deref()
-        .map(|folder| adopt::Adoption::prepare(&mut accounts, folder, flags))
-        .transpose()?;
+    let adoption = match &args.adopt {
+        Some(folder) if accounts.has_record()? => {
+            say(&format!(
+                "The account has the state already. Never apply {} again, and delete that folder.",
+                shown(folder)
+            ));
+            None
+        }
+        Some(folder) => Some(adopt::Adoption::prepare(&mut accounts, folder, flags)?),
+        None => None,
+    };
     let lost = lost_clouds(&accounts, &args.without)?;
     accounts.check(&lost)?;
 
@@ -103,6 +109,8 @@ pub(super) fn with_state_bucket(settings: SettingsFile) -> Result<SettingsFile, 
     if settings.content.deploy.is_some() || settings.has_workers() {
         return Ok(settings);
     }
+
+    settings.require_file()?;
     Err(Trouble::new(format!("{} has no section `[deploy]`", shown(&settings.path))).hint(format!(
         "run `{}`, and commit that file; or pass `--adopt DIR` for a deployment that you have applied by hand",
         settings.init_command()
@@ -116,7 +124,7 @@ pub(super) fn open(
     apply: &ApplyArgs,
     needs_functions: bool,
 ) -> Result<Accounts, Trouble> {
-    let stage = args.settings.stage.as_ref().map(|stage| format!(".{stage}")).unwrap_or_default();
+    let stage = args.settings.suffix();
     let access = Access {
         terraform: apply.terraform.clone(),
         own_files: settings.path.with_file_name(format!("terraform{stage}")),

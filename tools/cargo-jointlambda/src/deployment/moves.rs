@@ -19,7 +19,7 @@ impl Deployment {
 
             // More shards with the name of the old database keep the id of the version, so its own earlier build counts too.
             let earlier =
-                self.live().filter_map(|version| version.home_of(&described.definition.name, &in_use));
+                self.checked().filter_map(|version| version.home_of(&described.definition.name, &in_use));
             let moved = workflow.settings.move_from(&home, described.object_days(), earlier.cloned())?;
             file.continue_from(&workflow.settings);
 

@@ -131,7 +131,13 @@ impl Deployment {
         let own = version.and_then(|version| version.functions_in(provider, &wanted.region));
         let own = in_region.iter().find(|(module, _)| own.is_some_and(|own| own.store == **module));
 
+        // A release may have failed because a name was taken. Its plan still refuses to delete what exists.
+        let is_in_use = |module: &Module| {
+            self.functions_on(provider).any(|(version, own)| version.serves() && own.store == *module)
+        };
+
         match (own, replacing) {
+            (Some((module, _)), _) if !is_in_use(module) => return Ok((*module).clone()),
             (Some((module, _)), Replacing::Allowed) => return Ok((*module).clone()),
             (Some((_, store)), Replacing::Refused) => return Err(changed_bucket(cloud, store, wanted)),
             (None, Replacing::Allowed) => {}

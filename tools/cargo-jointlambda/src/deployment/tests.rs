@@ -69,7 +69,11 @@ fn a_store_keeps_its_module_after_its_versions_have_gone() {
 #[test]
 fn a_new_store_shares_no_name_with_an_earlier_one() {
     let mut deployment = Deployment::default();
-    add(&mut deployment, '1', store("i", "t", "b")).unwrap();
+    // Until a version has passed its check, its bucket may get another name.
+    for bucket in ["taken", "b"] {
+        assert_eq!(add(&mut deployment, '1', store("i", "t", bucket)).unwrap(), "store-us-east-1");
+    }
+    deployment.switch_to(&ids("1"), day(1));
 
     for (digit, wanted, cause) in [
         ('1', store("i", "t", "c"), "has the bucket `c`, and this version has `b`"),

@@ -109,6 +109,11 @@ impl Version {
         !matches!(self.status, Status::LogsOnly { .. })
     }
 
+    /// Whether its functions exist, and have passed their check.
+    pub(crate) fn serves(&self) -> bool {
+        matches!(self.status, Status::Current | Status::Earlier { .. })
+    }
+
     pub(crate) fn replaced_at(&self) -> Option<SystemTime> {
         match self.status {
             Status::Earlier { replaced_at } => Some(replaced_at),

@@ -82,7 +82,7 @@ pub(crate) struct Accounts {
     prepared: RefCell<BTreeSet<Provider>>,
     /// The resources of stores that an interruption has left half created. Terraform would replace them.
     tainted: RefCell<BTreeMap<Provider, Vec<String>>>,
-    /// The addresses of the functions on Lambda that the last plan would create.
+    /// The addresses of the resources that the last plan would create, and that are [slow to fail](imports::SLOW_TO_FAIL).
     uncreated: RefCell<Vec<String>>,
     /// The number of the account at each provider.
     numbers: BTreeMap<String, String>,
@@ -219,6 +219,12 @@ impl Accounts {
         Ok(record)
     }
 
+    /// Whether the settings name a state bucket in which a release has stored a record.
+    pub(crate) fn has_record(&self) -> Result<bool, Trouble> {
+        let read = Request::Read(record::KEY.to_owned());
+        Ok(self.settings.content.deploy.is_some() && self.agent.ask::<Option<String>>(&read)?.is_some())
+    }
+
     /// The record of a deployment that does not exist yet.
     pub(crate) fn first_record(&self) -> Result<Record, Trouble> {
         if let Some(cloud) = self.agent.ask::<Option<String>>(&Request::FindStore)? {
@@ -239,11 +245,11 @@ impl Accounts {
         self.agent.tell(&Request::CreateBucket)?;
         self.take_lease()?;
 
-        match self.agent.ask::<Option<String>>(&Request::Read(record::KEY.to_owned()))? {
-            Some(_) => Err(Trouble::new("another release has made the first deployment meanwhile")
-                .hint("repeat this command")),
-            None => Ok(()),
+        if self.has_record()? {
+            return Err(Trouble::new("another release has made the first deployment meanwhile")
+                .hint("repeat this command"));
         }
+        Ok(())
     }
 
     /// Makes the roots consist of the files in a record alone.
@@ -325,8 +331,7 @@ impl Accounts {
         Ok(!ids.is_empty())
     }
 
-    /// Adds the functions on Lambda that an interrupted release may have created to Terraform's state. Their creation would not
-    /// fail at once: the provider repeats it for minutes, for one function after the other.
+    /// Imports the functions and the permissions that an interrupted release may have created, before their creation is tried.
     fn import_functions(
         &self,
         root: &Inputs,
@@ -348,7 +353,7 @@ impl Accounts {
         }
 
         say("  looking for functions that an interrupted release has created");
-        // The import of a function that does not exist fails.
+        // The import of a resource that does not exist fails.
         self.ids(root, &due).iter().try_for_each(|(address, id)| self.import_one(root, address, id).map(drop))
     }
 
@@ -428,8 +433,9 @@ impl Target for Accounts {
         self.tainted.borrow_mut().insert(provider, messages.tainted);
 
         if provider == Provider::AWS {
-            let is_new =
-                |change: &&Change| change.kind == "aws_lambda_function" && change.action == Action::Create;
+            let is_new = |change: &&Change| {
+                imports::SLOW_TO_FAIL.contains(&change.kind.as_str()) && change.action == Action::Create
+            };
             self.uncreated.replace(
                 messages.changes.iter().filter(is_new).map(|change| change.address.clone()).collect(),
             );

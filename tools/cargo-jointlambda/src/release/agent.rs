@@ -17,7 +17,11 @@ use jointlambda_settings::{
 use serde::de::DeserializeOwned;
 
 use super::needs::{self, Found};
-use crate::{deployment::Version, package::described::Described, trouble::Trouble};
+use crate::{
+    deployment::{Deployment, Version},
+    package::described::Described,
+    trouble::Trouble,
+};
 
 /// A running agent. Dropping it gives the lease back.
 pub(crate) struct Agent {
@@ -82,6 +86,26 @@ impl Agent {
             return Ok(Found::new());
         }
         Ok(needs::found(versions, self.ask(&Request::FindUses(needs::questions(versions, search)?))?))
+    }
+
+    /// Asks what needs the versions whose functions have never passed their check. A release may have failed before it has created
+    /// the table of such a version, so an error counts only if a checked version has that table too.
+    pub(super) fn find_uses_of_unchecked(
+        &self,
+        deployment: &Deployment,
+        versions: &[&Version],
+    ) -> Result<Found, Trouble> {
+        let mut found = Found::new();
+
+        for &version in versions {
+            match self.find_uses(&[version], Search::AllRuns) {
+                Err(_) if deployment.checked().all(|other| other.home != version.home) => {
+                    _ = found.insert(version.id.clone(), Vec::new())
+                }
+                uses => found.extend(uses?),
+            }
+        }
+        Ok(found)
     }
 
     /// A stdin for another process, which keeps the agent and its lease alive until that process has ended.

@@ -125,7 +125,7 @@ pub(super) fn check_functions(roots: Roots<'_>) -> Result<(), Trouble> {
         if attempt == CHECKS {
             return Err(Trouble::new("the new functions do not work")
                 .details(problems)
-                .hint("remove the cause, and repeat this command; if a whole cloud is lost, pass its name as `--without CLOUD`"));
+                .hint("remove the cause, and repeat this command; if a whole cloud is lost, `deploy --without CLOUD` leaves it out"));
         }
         if attempt == 1 {
             say(&format!("  not yet: {first}"));

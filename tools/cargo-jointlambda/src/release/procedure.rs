@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     deployment::{Arguments, CloudKeys, Deployment, Form, Module, Owner, Place, Status, Version},
-    package::{checkout::Commits, program::Programs},
+    package::{checkout::Commits, platform::Provider, program::Programs},
     render::{self, Rendered, files::Files},
     terminal::say,
     trouble::Trouble,
@@ -104,7 +104,6 @@ impl<'r> Release<'r> {
         programs: &'r Programs,
         options: Options,
     ) -> Result<Self, Trouble> {
-        refusals::left_provider(&serving.deployment, programs)?;
         refusals::need_of_lost_clouds(&serving.deployment, programs, &options.lost)?;
 
         let mut release = Release {
@@ -122,8 +121,10 @@ impl<'r> Release<'r> {
             advice: Vec::new(),
             notes: Vec::new(),
         };
+        release.remember_keys();
         release.add_versions()?;
         release.look_at_earlier_versions()?;
+        release.forget_left_providers()?;
         release.refuse_harm()?;
 
         release.write_files()?;
@@ -135,16 +136,18 @@ impl<'r> Release<'r> {
 
     /// Changes the target, until new runs start on the new versions.
     pub(crate) fn apply(&mut self) -> Result<(), Trouble> {
+        // Only a first release has made sure that no table of somebody else has the name of a store.
+        let is_first = self.serving.deployment.roots.is_empty();
         let creations = self.plans.values().flatten().filter(|change| change.action == Action::Create);
-        self.record.begun.extend(creations.filter_map(|change| change.module.clone()));
+        let begun = creations.filter_map(|change| change.module.clone());
+        self.record.begun.extend(begun.filter(|module| is_first || !matches!(module, Module::Store(_))));
+
         self.store_before_check()?;
         self.write(&self.files, &self.record.deployment)?;
 
-        let applied = match self.apply_functions() {
-            Ok(()) => self.switch(),
-            Err(trouble) if trouble.is_interruption() => Err(trouble),
-            Err(trouble) => return Err(self.restore(trouble)),
-        };
+        self.apply_foundation().map_err(|trouble| self.give_up(trouble, false))?;
+        self.apply_functions().map_err(|trouble| self.give_up(trouble, true))?;
+        let applied = self.switch();
 
         // Terraform has ended by itself, so its state has all that it has created.
         if applied.as_ref().is_err_and(|trouble| !trouble.is_interruption()) {
@@ -175,34 +178,21 @@ impl<'r> Release<'r> {
     pub(crate) fn tidy(&mut self, confirm: &dyn Fn(&str) -> Result<(), Trouble>) -> Result<(), Trouble> {
         self.retire_key()?;
 
-        let (now, candidates) = (SystemTime::now(), self.prunable());
-        let (candidates, others): (Vec<_>, Vec<_>) =
-            self.earlier().into_iter().partition(|version| candidates.contains(&version.id));
-        let found = self.find(&candidates, Search::BeforeRemoval)?;
-
-        let just_now = self.serving.deployment.live().filter(|version| version.status == Status::Current);
-        let just_now = &just_now.map(|version| version.id.clone()).collect();
-        let clients = match self.options.pruning {
-            Pruning::IdleFor(idle) => Clients::IdleFor(idle),
-            Pruning::All => Clients::Switched { just_now },
-        };
-
-        let mut needs = needs::judge(&self.record.deployment, &found, clients, now);
-        let unused = BTreeSet::from_iter(needs.extract_if(.., |_, need| need.is_none()).map(|(id, _)| id));
-        needs.extend(needs::judge(
-            &self.record.deployment,
-            &self.find(&others, Search::OpenRuns)?,
-            clients,
-            now,
-        ));
-        self.needs = needs;
-
-        // Run rows expire, so the record remembers what they have shown.
-        for (id, uses) in &found {
-            let version = self.record.deployment.versions.get_mut(id).expect("it was asked about");
-            version.last_start = needs::last_start(version, uses);
+        let mut unused = self.find_unused()?;
+        if self.options.pruning == Pruning::All && !unused.is_empty() {
+            confirm(&format!("Remove the functions of {}?", self.names_of(&unused)))?;
+            // A run may have started while the user was thinking.
+            unused = &unused & &self.find_unused()?;
         }
-        self.prune(unused, confirm)
+
+        if !unused.is_empty() {
+            say(&format!("Pruning {}", self.names_of(&unused)));
+            self.record.deployment.prune(&unused, SystemTime::now());
+            self.pruned = unused;
+            self.apply_removal()?;
+        }
+        // Only now is a removal stored. So if it is interrupted, the next release asks again what needs those versions.
+        self.store()
     }
 
     /// The ids of the earlier versions that this release removes, unless something needs them.
@@ -244,6 +234,20 @@ impl<'r> Release<'r> {
         self.roots().by_workflow(output)
     }
 
+    /// Keeps the keys that the functions have now, which they get back if a rotation fails.
+    fn remember_keys(&mut self) {
+        if self.serving.deployment.keys.generations().is_none_or(|keys| keys.retired.is_some()) {
+            return;
+        }
+
+        for &provider in self.serving.deployment.roots.keys() {
+            let others = self.serving.deployment.roots.keys().filter(|other| **other != provider);
+            let keys = Vec::from_iter(others.filter_map(|&other| self.roots().key_of(other)).flatten());
+            self.serving.secrets.entry(provider).or_default().environment.extend(keys);
+        }
+        self.record.secrets.clone_from(&self.serving.secrets);
+    }
+
     fn add_versions(&mut self) -> Result<(), Trouble> {
         let Options { owner, user, rotates_keys, lost, .. } = &self.options;
         let deployment = &mut self.record.deployment;
@@ -276,16 +280,11 @@ impl<'r> Release<'r> {
 
     /// Finds the open runs of the earlier versions, and drops the versions that are left from a release that has failed.
     fn look_at_earlier_versions(&mut self) -> Result<(), Trouble> {
-        let earlier = self.earlier();
-        let is_unchecked = |version: &&Version| version.status == Status::Unchecked;
+        let (checked, unchecked): (Vec<_>, Vec<_>) =
+            self.earlier().into_iter().partition(|version| version.serves());
+        let mut found = self.find(&checked, Search::OpenRuns)?;
+        found.extend(self.target.agent().find_uses_of_unchecked(&self.record.deployment, &unchecked)?);
 
-        // The table of a first release that was interrupted may not exist.
-        let found = match self.find(&earlier, Search::OpenRuns) {
-            Err(_) if earlier.iter().all(is_unchecked) && !self.has_stores()? => {
-                earlier.iter().map(|version| (version.id.clone(), Vec::new())).collect()
-            }
-            found => found?,
-        };
         if self.options.care != Care::Rehearsal {
             refusals::older_lock_file(&self.serving, self.programs, &found)?;
         }
@@ -295,9 +294,7 @@ impl<'r> Release<'r> {
 
         // Such a version may be impossible to create, and would then stop every later release.
         let is_abandoned = |id: &String, need: &mut Option<Need>| {
-            need.is_none()
-                && is_unchecked(&&self.record.deployment.versions[id])
-                && self.options.lost.is_empty()
+            need.is_none() && !self.record.deployment.versions[id].serves() && self.options.lost.is_empty()
         };
         let abandoned = needs.extract_if(.., is_abandoned).map(|(id, _)| id).collect();
         self.needs = needs;
@@ -305,6 +302,22 @@ impl<'r> Release<'r> {
         self.record.deployment.prune(&abandoned, now);
         if let Some(retention) = self.options.log_retention.filter(|_| self.options.lost.is_empty()) {
             self.record.deployment.expire_logs(retention, now);
+        }
+        Ok(())
+    }
+
+    fn forget_left_providers(&mut self) -> Result<(), Trouble> {
+        let is_left = |provider: &&Provider| {
+            self.programs.programs.iter().all(|program| program.provider != **provider)
+        };
+
+        for &left in self.serving.deployment.roots.keys().filter(is_left) {
+            refusals::left_provider(&self.record.deployment, left)?;
+            self.record.deployment.forget_provider(left);
+            self.notes.push(format!(
+                "what a failed release has created on {} stays there, and serves no runs",
+                left.name()
+            ));
         }
         Ok(())
     }
@@ -338,9 +351,7 @@ impl<'r> Release<'r> {
         let mut folders = Vec::new();
 
         for (provider, root) in &serving.roots {
-            let replaced = serving
-                .live()
-                .filter(|version| ids.contains(&version.id) && version.status != Status::Unchecked);
+            let replaced = serving.checked().filter(|version| ids.contains(&version.id));
             folders.extend(replaced.map(|version| format!("{provider}/{}/", version.short())));
             folders.extend(root.entry_points.keys().map(|module| format!("{provider}/{module}/")));
         }
@@ -350,8 +361,8 @@ impl<'r> Release<'r> {
         self.write(&self.files, &self.record.deployment)
     }
 
-    /// Applies the stores, the keys and the functions.
-    fn apply_functions(&self) -> Result<(), Trouble> {
+    /// Applies what the functions need: the stores, the keys, and the URLs for signals.
+    fn apply_foundation(&self) -> Result<(), Trouble> {
         let roots = self.roots();
         for (&provider, changes) in &self.plans {
             roots.apply(
@@ -365,16 +376,17 @@ impl<'r> Release<'r> {
         // The identity rows are written only into new stores. A store that has lost its rows must keep counting as down.
         let homes = self.programs.homes();
         let is_in_use =
-            |version: &Version| version.status != Status::Unchecked && version.home.as_ref() == homes.first();
-        if self.settings().quorum.is_some() && !self.serving.deployment.live().any(is_in_use) {
+            self.serving.deployment.checked().any(|version| version.home.as_ref() == homes.first());
+        if self.settings().quorum.is_some() && !is_in_use {
             self.target.cli().init_quorum()?;
         }
-        if !self.options.lost.is_empty() {
-            self.mark_clouds_behind()?;
-        }
+        Ok(())
+    }
 
+    fn apply_functions(&self) -> Result<(), Trouble> {
+        self.mark_clouds_behind()?;
         self.apply_phase(Phase::Trial, "the functions")?;
-        phases::check_functions(roots)?;
+        phases::check_functions(self.roots())?;
         self.apply_phase(Phase::Replacement, "the checked code")
     }
 
@@ -391,31 +403,19 @@ impl<'r> Release<'r> {
         Ok(())
     }
 
-    /// Gives the versions that serve runs their last working code and variables back. Returns the error for the user.
-    fn restore(&mut self, failure: Trouble) -> Trouble {
+    /// Ends a release that has failed before its switch. Returns the error for the user.
+    fn give_up(&mut self, failure: Trouble, has_changed_functions: bool) -> Trouble {
+        if failure.is_interruption() {
+            return failure;
+        }
+
         self.record.begun.clone_from(&self.serving.begun);
-        let serving = self.serving.deployment.live().filter(|version| version.status != Status::Unchecked);
-        let serving = Vec::from_iter(serving.map(|version| version.short().to_owned()));
-
-        let restored = self.store_before_check().and_then(|stored| {
-            let is_serving = |module: &Option<Module>| matches!(module, Some(Module::Functions { version, .. }) if serving.contains(version));
-            if !self.plans.values().flatten().any(|change| is_serving(&change.module)) {
-                return Ok(());
-            }
-
-            let roots = Roots { record: &stored, ..self.roots() };
-            roots.prepare()?;
-            let restore_on = |(provider, mut changes): (_, Vec<Change>)| {
-                changes.retain(|change| is_serving(&change.module) && change.action != Action::Delete);
-                let targets = Vec::from_iter(changes.into_iter().map(|change| change.address));
-                roots.apply(provider, "the last working code", &targets, &BTreeSet::new())
-            };
-            // A provider that fails must not keep the other one from being restored.
-            roots.plan()?.into_iter().map(restore_on).fold(Ok(()), Result::and)
-        });
+        let restored = self
+            .store_before_check()
+            .and_then(|stored| if has_changed_functions { self.restore(stored) } else { Ok(()) });
 
         match restored {
-            Ok(()) if serving.is_empty() => failure,
+            Ok(()) if self.serving.deployment.checked().next().is_none() => failure,
             Ok(()) => failure.details(["the last release keeps serving".to_owned()]),
             Err(trouble) => {
                 say(trouble.lines().trim_end());
@@ -424,6 +424,29 @@ impl<'r> Release<'r> {
                         .to_owned()])
             }
         }
+    }
+
+    /// Gives the versions that serve runs their last working code, variables and keys back.
+    fn restore(&self, stored: Record) -> Result<(), Trouble> {
+        let is_serving = |change: &Change| match &change.module {
+            Some(Module::Functions { version, .. }) => {
+                self.serving.deployment.checked().any(|one| one.short() == version)
+            }
+            _ => false,
+        };
+        if !self.plans.values().flatten().any(is_serving) {
+            return Ok(());
+        }
+
+        let roots = Roots { record: &stored.with_checked_keys(), ..self.roots() };
+        roots.prepare()?;
+        let restore_on = |(provider, mut changes): (_, Vec<Change>)| {
+            changes.retain(|change| is_serving(change) && change.action != Action::Delete);
+            let targets = Vec::from_iter(changes.into_iter().map(|change| change.address));
+            roots.apply(provider, "the last working code", &targets, &BTreeSet::new())
+        };
+        // A provider that fails must not keep the other one from being restored.
+        roots.plan()?.into_iter().map(restore_on).fold(Ok(()), Result::and)
     }
 
     /// Applies everything else: the URLs, the triggers and the timers, the user's own resources, and all deletions.
@@ -451,10 +474,14 @@ impl<'r> Release<'r> {
         if has_caught_up { self.mark_clouds_behind() } else { Ok(()) }
     }
 
-    /// Tells the clients and the sweepers of all versions which clouds get no new work.
+    /// Tells the clients and the sweepers which clouds get no new work. A version that is released again may have an old list.
     fn mark_clouds_behind(&self) -> Result<(), Trouble> {
-        let deployment = &self.record.deployment;
-        for version in deployment.live() {
+        let (deployment, ids) = (&self.record.deployment, self.programs.ids());
+        let has_outage = !deployment.behind.is_empty() || !self.serving.deployment.behind.is_empty();
+
+        for version in
+            deployment.live().filter(|version| ids.contains(&version.id) || has_outage && version.serves())
+        {
             for place in version.places()? {
                 self.target
                     .agent()
@@ -481,32 +508,45 @@ impl<'r> Release<'r> {
         self.target.pause(grace);
 
         self.record.deployment.keys = CloudKeys::Managed(generations);
-        self.apply_removal()
-    }
-
-    fn prune(
-        &mut self,
-        ids: BTreeSet<String>,
-        confirm: &dyn Fn(&str) -> Result<(), Trouble>,
-    ) -> Result<(), Trouble> {
-        if ids.is_empty() {
-            return self.store();
-        }
-
-        let names =
-            Vec::from_iter(ids.iter().map(|id| self.record.deployment.versions[id].short())).join(", ");
-        if self.options.pruning == Pruning::All {
-            confirm(&format!("Remove the functions of {names}?"))?;
-        }
-        say(&format!("Pruning {names}"));
-
-        self.record.deployment.prune(&ids, SystemTime::now());
-        self.pruned = ids;
-        self.apply_removal()
-    }
-
-    fn apply_removal(&mut self) -> Result<(), Trouble> {
         self.store()?;
+        self.apply_removal()
+    }
+
+    /// Asks what needs each earlier version. Returns the prunable ones that nothing needs.
+    fn find_unused(&mut self) -> Result<BTreeSet<String>, Trouble> {
+        let prunable = self.prunable();
+        let (candidates, others): (Vec<_>, Vec<_>) =
+            self.earlier().into_iter().partition(|version| prunable.contains(&version.id));
+        let (found, of_others) =
+            (self.find(&candidates, Search::BeforeRemoval)?, self.find(&others, Search::OpenRuns)?);
+
+        let just_now = self.serving.deployment.live().filter(|version| version.status == Status::Current);
+        let just_now = &just_now.map(|version| version.id.clone()).collect();
+        let clients = match self.options.pruning {
+            Pruning::IdleFor(idle) => Clients::IdleFor(idle),
+            Pruning::All => Clients::Switched { just_now },
+        };
+
+        let judge = |found| needs::judge(&self.record.deployment, found, clients, SystemTime::now());
+        let mut needs = judge(&found);
+        let unused = needs.extract_if(.., |_, need| need.is_none()).map(|(id, _)| id).collect();
+        needs.extend(judge(&of_others));
+        self.needs = needs;
+
+        // Run rows expire, so the record remembers what they have shown.
+        for (id, uses) in &found {
+            let version = self.record.deployment.versions.get_mut(id).expect("it was asked about");
+            version.last_start = needs::last_start(version, uses);
+        }
+        Ok(unused)
+    }
+
+    fn names_of(&self, ids: &BTreeSet<String>) -> String {
+        Vec::from_iter(ids.iter().map(|id| self.record.deployment.versions[id].short())).join(", ")
+    }
+
+    fn apply_removal(&self) -> Result<(), Trouble> {
+        self.write(&Files::default(), &self.record.deployment)?;
         let roots = self.roots();
         roots.providers().into_iter().try_for_each(|provider| roots.apply_all(provider, &BTreeSet::new()))
     }
@@ -537,10 +577,6 @@ impl<'r> Release<'r> {
 
     fn find(&self, versions: &[&Version], search: Search) -> Result<Found, Trouble> {
         self.target.agent().find_uses(versions, search)
-    }
-
-    fn has_stores(&self) -> Result<bool, Trouble> {
-        Ok(self.target.agent().ask::<Option<String>>(&Request::FindStore)?.is_some())
     }
 
     fn settings(&self) -> File {

@@ -148,6 +148,15 @@ impl Record {
         stored
     }
 
+    /// This record with the keys that the functions had before a rotation began, if it has those.
+    pub(super) fn with_checked_keys(mut self) -> Record {
+        if self.secrets.values().flat_map(|secrets| secrets.environment.keys()).any(|name| is_cloud_key(name))
+        {
+            self.deployment.keys = CloudKeys::Adopted;
+        }
+        self
+    }
+
     /// The texts that no message may contain.
     pub(super) fn secret_texts(&self) -> impl Iterator<Item = &str> {
         let of_functions = self.secrets.values().flat_map(|secrets| secrets.environment.values());

@@ -13,7 +13,7 @@ use super::{
     target::{Change, Plans},
 };
 use crate::{
-    deployment::{Deployment, EntryPoint, Place, Status},
+    deployment::{Deployment, EntryPoint, Place, Version},
     package::{checkout::Commits, platform::Provider, program::Programs},
     render::terraform,
     trouble::Trouble,
@@ -95,11 +95,11 @@ pub(super) fn lost_stores(plans: &Plans) -> Result<(), Trouble> {
         .hint("restore the deployed names in the settings; only `destroy --stores` deletes data"))
 }
 
-pub(super) fn left_provider(serving: &Deployment, programs: &Programs) -> Result<(), Trouble> {
-    let is_built =
-        |provider: &Provider| programs.programs.iter().any(|program| program.provider == *provider);
-    let Some(left) = serving.roots.keys().find(|provider| !is_built(provider)) else { return Ok(()) };
-
+/// Refuses to leave a provider, unless only a release that has failed was ever there.
+pub(super) fn left_provider(deployment: &Deployment, left: Provider) -> Result<(), Trouble> {
+    if deployment.checked().next().is_some() && deployment.functions_on(left).next().is_none() {
+        return Ok(());
+    }
     Err(Trouble::new(format!("the deployment has functions on {}, and this release has no cloud there", left.name()))
         .hint("keep a cloud there; or deploy this source as a new stage, and destroy the old deployment when its runs have ended"))
 }
@@ -147,15 +147,13 @@ pub(super) fn need_of_lost_clouds(
                 Trouble::new(format!("`{cloud}` is the home cloud, which every release needs")).hint(wait)
             );
         }
-        if serving.live().all(|version| version.status == Status::Unchecked) {
+        if serving.checked().next().is_none() {
             return Err(
                 Trouble::new(format!("the first release needs all clouds, also `{cloud}`")).hint(wait)
             );
         }
 
-        let is_deployed = |id: &str| {
-            serving.versions.get(id).is_some_and(|one| one.is_live() && one.status != Status::Unchecked)
-        };
+        let is_deployed = |id: &str| serving.versions.get(id).is_some_and(Version::serves);
         for part in programs.each().filter(|part| !is_deployed(part.described.deployment())) {
             let mut losses = part.described.losses.iter().filter(|loss| loss.cloud == *cloud);
             if let Some((effect, remedy)) =

@@ -13,7 +13,6 @@ use super::{
     target::{Plans, Target as _},
 };
 use crate::{
-    deployment::Status,
     package::described::Entrance,
     render::{self, files::Files},
     terminal::say,
@@ -22,15 +21,11 @@ use crate::{
 
 /// Refuses to remove a deployment that runs or events still need. Its clients and its schedules end with it.
 pub(crate) fn refuse_lost_work(accounts: &Accounts, record: &Record) -> Result<(), Trouble> {
-    // The table of a first release that was interrupted may not exist.
-    let mut versions = Vec::from_iter(record.deployment.live());
-    if versions.iter().all(|version| version.status == Status::Unchecked)
-        && accounts.agent().ask::<Option<String>>(&Request::FindStore)?.is_none()
-    {
-        versions.clear();
-    }
+    let (checked, unchecked): (Vec<_>, Vec<_>) =
+        record.deployment.live().partition(|version| version.serves());
+    let mut found = accounts.agent().find_uses(&checked, Search::AllRuns)?;
+    found.extend(accounts.agent().find_uses_of_unchecked(&record.deployment, &unchecked)?);
 
-    let found = accounts.agent().find_uses(&versions, Search::AllRuns)?;
     if let Some(need) = found.values().flatten().find_map(Need::of_runs) {
         return Err(Trouble::new(format!("{need}, and needs the functions"))
             .hint("let the open runs end, and redrive or purge the others; `--force` destroys anyway"));

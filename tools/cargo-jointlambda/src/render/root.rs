@@ -68,7 +68,14 @@ pub(super) fn add(
             .and_then(|version| Some(version.module(version.functions_in(provider, &entry_point.region)?)));
         files.keep(format!("{provider}/{module}/"));
         folders.push(module.to_string());
-        root.call_entry_point(module, entry_point, call, functions.as_ref());
+
+        // A release has phases for this order. With the dependency, the first phase would apply all functions before their check.
+        root.call_entry_point(
+            module,
+            entry_point,
+            call,
+            functions.as_ref().filter(|_| deployment.form != Form::Managed),
+        );
     }
 
     let mut document = root.finish();

@@ -145,7 +145,11 @@ async fn a_folder_that_was_applied_by_hand_is_adopted_with_its_open_run() {
 
     let adopted = checkout.deploy("--adopt deploy");
     assert_eq!(adopted["earlier"], json!([]), "the same source is the same version");
-    assert_eq!(checkout.deploy("")["changes"]["aliyun"], json!([]));
+    assert_eq!(
+        checkout.deploy("--adopt deploy")["changes"]["aliyun"],
+        json!([]),
+        "the command can be repeated"
+    );
     checkout.post_price(&url).await;
     assert_eq!(checkout.result("waits", "").await, 201);
 }

@@ -34,9 +34,11 @@ async fn no_command_touches_the_deployment_of_another_stage_package_or_account()
     let own_bucket = of_stage.split('"').find(|text| text.contains("-state-")).unwrap();
     checkout.write("jointlambda.dev.toml", &of_stage.replace(own_bucket, &bucket));
     refuses(&checkout, "--stage dev", "which belongs to jointlambda.toml");
+    refuses(&checkout, "--settings jointlambda.dev.toml", "which belongs to jointlambda.toml");
+    checkout.write("copy.toml", &checkout.read("jointlambda.dev.toml"));
     refuses(
         &checkout,
-        "--settings jointlambda.dev.toml",
+        "--settings copy.toml",
         "belongs to `desk` without a stage, and this is the stage `dev`",
     );
 
@@ -61,19 +63,7 @@ async fn an_edit_inside_a_function_that_crashes_at_its_start_replaces_no_working
     checkout.init(None, ON_AWS);
     let version = version_in(&checkout.deploy(""));
 
-    // The binary describes the same version, and fails as soon as Lambda starts it.
-    let (variable, selected) = select::<first::Desk>();
-    let program = format!(
-        "Command::new({:?}).args(args().skip(1)).env({variable:?}, {selected:?})",
-        binary("functions-aws")
-    );
-    checkout.write(
-        "src/bin/desk-aws.rs",
-        &format!(
-            "use std::{{env::args, os::unix::process::CommandExt, process::Command}};\n\
-             fn main() {{ assert!(args().len() > 1); panic!(\"{{}}\", {program}.exec()) }}\n"
-        ),
-    );
+    break_functions_on_aws::<first::Desk>(&checkout);
     let failed = checkout.try_to("deploy --yes");
     assert!(failed.said.contains(&format!("order: version {version} gets new code")), "{}", failed.said);
     failed.fails_with("the last release keeps serving");
@@ -84,6 +74,58 @@ async fn an_edit_inside_a_function_that_crashes_at_its_start_replaces_no_working
         checkout.deploy("--dry-run")["changes"]["aws"],
         json!([]),
         "the sweepers have their code back too"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn after_a_failed_rotation_all_functions_have_their_old_keys() {
+    let accounts = Accounts::new().await;
+    let checkout = Checkout::initialised::<closed::Office>(&accounts);
+    let version = version_in(&checkout.deploy(""));
+    let environments = async || {
+        let [place, sweeper] = ["place", "sweeper"].map(|name| format!("file-{version}-{name}"));
+        [
+            accounts.aws.environment_of(&place).await,
+            accounts.aws.environment_of(&sweeper).await,
+            accounts.ali.environment_of(&sweeper).await,
+        ]
+    };
+    let before = environments().await;
+
+    break_functions_on_aws::<closed::Office>(&checkout);
+    checkout.try_to("deploy --yes --rotate-keys").fails_with("the last release keeps serving");
+    assert!(environments().await == before);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_release_that_has_failed_to_add_a_provider_can_be_rolled_back() {
+    let accounts = Accounts::new().await;
+    let checkout = Checkout::new::<closed::Office>(&accounts);
+    checkout.init(None, ON_AWS);
+    let (version, settings) = (version_in(&checkout.deploy("")), checkout.read("jointlambda.toml"));
+
+    checkout.init(None, &settings.replace("same_as = \"AWS\"\n", ""));
+    break_functions_on_aws::<closed::Office>(&checkout);
+    checkout.try_to("deploy --yes").fails_with("the last release keeps serving");
+
+    checkout.write("jointlambda.toml", &settings);
+    checkout.set_source::<closed::Office>();
+    let rolled_back = checkout.deploy("");
+    assert_eq!((version_in(&rolled_back), &rolled_back["earlier"]), (version, &json!([])));
+    assert!(checkout.cli("run file --input \"letter\"").ok().contains("AWS"));
+}
+
+/// From now on, the binary for AWS still describes the application `A`, but fails as soon as Lambda starts it.
+fn break_functions_on_aws<A>(checkout: &Checkout<'_>) {
+    let program = format!(
+        "Command::new({:?}).args(args().skip(1)).envs([{:?}])",
+        binary("functions-aws"),
+        select::<A>()
+    );
+    let main = format!("fn main() {{ assert!(args().len() > 1); panic!(\"{{}}\", {program}.exec()) }}");
+    checkout.write(
+        "src/bin/desk-aws.rs",
+        &format!("use std::{{env::args, os::unix::process::CommandExt, process::Command}};\n{main}\n"),
     );
 }
 

@@ -33,7 +33,7 @@ use crate::{
         target::Target as _,
     },
     render,
-    terminal::say,
+    terminal::{say, shown},
     trouble::Trouble,
 };
 
@@ -150,7 +150,7 @@ impl<'a> Releaser<'a> {
     /// Does everything that changes nothing on the emulators.
     fn compile(&self, watch: &mut Watch) -> Result<Compiled<'a>, Trouble> {
         let file = SettingsFile::read(self.project, &self.args.settings)?;
-        let settings = Emulated::new(&file.text)?;
+        let mut settings = Emulated::new(&file.text)?;
 
         let compilation =
             Compilation::of_cli(self.project, &self.args.compile)?.with_cloud_binaries(self.project);
@@ -168,7 +168,10 @@ impl<'a> Releaser<'a> {
         };
         let mut programs = Programs::of_scripts(self.project.clone(), &launcher.path, &complete)?;
         self.refuse_what_is_not_emulated(&programs)?;
-        self.memory.record().deployment.add_old_tables(&mut programs)?;
+        if !self.memory.record().deployment.add_old_tables(&mut programs)?.is_empty() {
+            let state = shown(&self.folder.state(""));
+            settings.notes.push(format!("each start also asks the earlier table for its key: to end that, stop `dev`, and delete {state}"));
+        }
         Ok(Compiled { launcher, programs, settings, refusal })
     }
 

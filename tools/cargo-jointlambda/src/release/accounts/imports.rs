@@ -37,6 +37,9 @@ const IDS: [(&str, &str); 24] = [
     ("alicloud_ram_user_policy_attachment", "user:{policy_name}:{policy_type}:{user_name}"),
 ];
 
+/// The types whose creation the provider repeats for five minutes if the resource exists. Source: version 6.46 on an emulator.
+pub(super) const SLOW_TO_FAIL: [&str; 2] = ["aws_lambda_function", "aws_lambda_permission"];
+
 /// The ids of the `existing` resources, as far as they can be told. Each resource comes with the error of its creation. `accounts`
 /// has the number of the account at each provider.
 pub(super) fn ids(

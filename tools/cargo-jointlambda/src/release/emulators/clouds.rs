@@ -193,6 +193,10 @@ impl Clouds {
     /// Takes a cloud down, with its stores or without them. `None` brings the cloud back. Returns what has happened.
     pub(crate) fn set_outage(&self, cloud: &str, with_stores: Option<bool>) -> Result<String, Trouble> {
         let mut state = self.state();
+        if state.places.is_empty() {
+            return Err(Trouble::new("`dev` has made no release yet").hint("wait until it is ready"));
+        }
+
         let found = state.places.iter().find(|(name, _)| name.eq_ignore_ascii_case(cloud));
         let (name, place) = found.map(|(name, place)| (name.clone(), place.clone())).ok_or_else(|| {
             Trouble::new(format!("no cloud `{}` is deployed", cloud.escape_debug()))
