@@ -314,7 +314,11 @@ fn proxy_before_oss(url: &str, refusal: Arc<OnceLock<String>>) -> String {
     exchange::serve(move |asked| match refusal.get() {
         Some(message) if asked.line().starts_with("DELETE ") && !asked.line().contains(OF_STATE) => {
             let body = format!("<Error><Code>AccessDenied</Code><Message>{message}</Message></Error>");
-            Some(exchange::http(403, &[("content-type", "application/xml")], body.as_bytes()))
+            Some(exchange::http(
+                403,
+                &[("content-type", "application/xml"), ("x-oss-request-id", "1")],
+                body.as_bytes(),
+            ))
         }
         _ => asked.passed_on(&service),
     })
