@@ -264,8 +264,10 @@ pub fn attempt_runs(parts: &dyn Parts, subject: &Runs<'_>, schedule: &Schedule) 
             return Err(format!("{} events were lost", usage.lost));
         }
         let Holdings { rows, objects, .. } = harness.holdings()?;
+        // If a cloud is lost for good while it deletes the objects, nothing repeats that, and the objects must expire instead.
+        let is_deletion_lost = Trial::so_far(faults).operations.last() == Some(&Operation::DeleteRun);
         // A failed run keeps its stored values for a redrive.
-        if failures.is_empty() && objects > runs.len() as u64 {
+        if failures.is_empty() && !is_deletion_lost && objects > runs.len() as u64 {
             return Err(format!("{objects} objects outlived the run, not its result alone"));
         }
         harness.leaves_nothing(Duration::ZERO).await?;
