@@ -71,7 +71,7 @@ pub(crate) enum Pruning {
     All,
 }
 
-/// A release that is under way.
+/// A release in progress.
 pub(crate) struct Release<'r> {
     target: &'r dyn Target,
     programs: &'r Programs,
