@@ -91,7 +91,7 @@ impl<'a> Binary<'a> {
             terraform::check_environment(described, settings, cloud)?;
             settings.check_gpu(described, cloud)?;
             settings.check_file_systems(described, cloud)?;
-            settings.check_secrets(cloud)?;
+            settings.check_secrets(described, cloud)?;
 
             let arguments = terraform::object((self.writer.store_arguments)(described, settings, cloud));
             let store = Store { region: region.to_owned(), arguments };

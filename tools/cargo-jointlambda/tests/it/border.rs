@@ -382,17 +382,32 @@ fn a_secret_goes_only_to_the_processes_that_run_its_function() {
         assert!(
             project.read(&format!("deploy/{}/main.tf.json", home.top)).contains("has the secret VENDOR_KEY")
         );
-
-        if home.top == "aws" {
-            project.replace(
-                "src/aws.json",
-                r#""function": "join","#,
-                r#""function": "join", "also_runs": ["cut"],"#,
-            );
-            project.build(&[]);
-            assert_eq!(who_gets("VENDOR_KEY"), names(["01234567-cut", "01234567-join"]));
-        }
     }
+}
+
+#[test]
+fn functions_that_share_a_process_need_the_same_secrets() {
+    let with_secrets_for = |functions: &[&str]| {
+        let project = Project::new();
+        project.replace(
+            "src/aws.json",
+            r#""function": "join","#,
+            r#""function": "join", "also_runs": ["cut"],"#,
+        );
+
+        for function in functions {
+            let section = format!("[clouds.AWS.functions.{function}]\nsecrets = ['VENDOR_KEY']\n");
+            project.write(SETTINGS, &(project.read(SETTINGS) + &section));
+        }
+        project
+    };
+
+    for (owner, other) in [("cut", "join"), ("join", "cut")] {
+        let refusal = refusal(&with_secrets_for(&[owner]));
+        let cause = format!("`{other}` could read the secret VENDOR_KEY of `{owner}`");
+        assert!(refusal.contains(&cause) && refusal.contains("`isolate`"), "{refusal}");
+    }
+    with_secrets_for(&["cut", "join"]).build(&[]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Which secrets each function gets. A process may run several functions, and then gets the secrets of all.
+//! Which secrets each function gets. Functions that may share a process must have the same secrets.
 
 use std::collections::BTreeSet;
 
@@ -16,24 +16,20 @@ const OF_CONNECTIONS: [&str; 6] =
     ["PGPASSFILE", "PGPASSWORD", "PGSSLCERT", "PGSSLKEY", "PGSSLROOTCERT", "PGUSER"];
 
 impl Settings {
-    /// The names of the secrets that the processes of one function get, beyond those of all functions.
-    pub(crate) fn secrets_of(&self, described: &Described, cloud: &str, label: &str) -> BTreeSet<String> {
-        let function = described.functions_on(cloud).find(|function| function.function == label);
-        let names =
-            function.into_iter().flat_map(|function| function.also_runs.iter().chain([&function.function]));
-
-        let sections = names.filter_map(|name| self.sections[cloud].functions.get(name));
-        sections.flat_map(|section| section.secrets.iter().cloned()).collect()
+    /// The names of the secrets that one function gets, beyond those of all functions.
+    pub(crate) fn secrets_of(&self, cloud: &str, label: &str) -> BTreeSet<String> {
+        let section = self.sections[cloud].functions.get(label);
+        section.into_iter().flat_map(|section| section.secrets.iter().cloned()).collect()
     }
 
     /// The same for all functions of the workflow on a cloud.
     pub(crate) fn secrets_on(&self, described: &Described, cloud: &str) -> BTreeSet<String> {
         let functions = described.functions_on(cloud);
-        functions.flat_map(|function| self.secrets_of(described, cloud, &function.function)).collect()
+        functions.flat_map(|function| self.secrets_of(cloud, &function.function)).collect()
     }
 
-    /// Refuses a secret that no environment can have, or that all functions would get anyway.
-    pub(crate) fn check_secrets(&self, cloud: &str) -> Result<(), Trouble> {
+    /// Refuses a secret that no environment can have, or that other functions would get anyway.
+    pub(crate) fn check_secrets(&self, described: &Described, cloud: &str) -> Result<(), Trouble> {
         let provider = self.cloud(cloud).provider;
         let deploy = File::read(&self.text)?.deploy;
         let of_all =
@@ -57,7 +53,28 @@ impl Settings {
                     .hint("remove it from one of the two sections"));
             }
         }
+
+        for function in described.functions_on(cloud) {
+            for later in &function.also_runs {
+                self.check_sharing(cloud, later, &function.function)?;
+                self.check_sharing(cloud, &function.function, later)?;
+            }
+        }
         Ok(())
+    }
+
+    /// Refuses a secret of `owner` that `other` lacks, for two functions that may run in one process.
+    fn check_sharing(&self, cloud: &str, owner: &str, other: &str) -> Result<(), Trouble> {
+        let withheld = &self.secrets_of(cloud, owner) - &self.secrets_of(cloud, other);
+        let Some(name) = withheld.first() else { return Ok(()) };
+
+        Err(Trouble::new(format!(
+            "`{other}` could read the secret {name} of `{owner}`, because one process may run both functions"
+        ))
+        .hint(format!(
+            "write `isolate` into the `#[function]` of `{owner}`, or add the secret to \
+             `[clouds.{cloud}.functions.{other}]` in {FILE}"
+        )))
     }
 
     /// Whether jointlambda itself reads a variable to reach the clouds. An entry point gets only such secrets.

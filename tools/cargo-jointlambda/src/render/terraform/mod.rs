@@ -313,7 +313,7 @@ pub(crate) fn environment_bytes(
 ) -> usize {
     let bytes_of = |function: &str| {
         let mut all = environment(settings, cloud, function);
-        for name in settings.secrets_of(described, cloud, function) {
+        for name in settings.secrets_of(cloud, function) {
             all[&name] = value_of_secret(&name).into();
         }
         all.to_string().len()

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::Place;
-use crate::package::{described::Described, settings::Settings};
+use crate::package::settings::Settings;
 
 /// The variable with the values of the secrets that the settings give to single functions.
 pub(crate) const OF_SINGLE_FUNCTIONS: &str = "function_secrets";
@@ -19,13 +19,8 @@ pub(crate) fn declare(module: &mut Value, arguments: &mut Value) {
 }
 
 /// The expression for all environment variables of the function with a label.
-pub(super) fn variables_of(
-    described: &Described,
-    settings: &Settings,
-    place: &Place<'_>,
-    label: &str,
-) -> String {
-    let names = settings.secrets_of(described, place.cloud, label);
+pub(super) fn variables_of(settings: &Settings, place: &Place<'_>, label: &str) -> String {
+    let names = settings.secrets_of(place.cloud, label);
     let own = match names.is_empty() {
         true => String::new(),
         false => {

@@ -278,7 +278,7 @@ fn resource(described: &Described, settings: &Settings, place: &Place<'_>, funct
         "instance_concurrency": "${var.instance_concurrency}",
         "internet_access": true,
         "tags": "${var.tags}",
-        "environment_variables": secrets::variables_of(described, settings, place, label),
+        "environment_variables": secrets::variables_of(settings, place, label),
         "log_config": [{
             "project": "${var.log_project}",
             "logstore": "${var.log_store}",

@@ -68,7 +68,7 @@ fn props(described: &Described, settings: &Settings, place: &Place<'_>, function
     let is_public = function.function == CALLBACKS;
     let stored = if is_public { "JOINTLAMBDA_ENTRY_SECRET" } else { SECRET };
     environment[SECRET] = format!("${{env('{stored}', '')}}").into();
-    for name in settings.secrets_of(described, place.cloud, &function.function) {
+    for name in settings.secrets_of(place.cloud, &function.function) {
         environment[&name] = format!("${{env('SECRET_{name}')}}").into();
     }
 

@@ -426,7 +426,7 @@ impl Functions<'_> {
                 "security_group_ids": of_region("security_group_ids", "[]"),
             }],
             "environment": [{
-                "variables": secrets::variables_of(described, settings, place, label),
+                "variables": secrets::variables_of(settings, place, label),
             }],
             "depends_on": [
                 "aws_iam_role_policy.function",
