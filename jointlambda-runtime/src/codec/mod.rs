@@ -10,6 +10,7 @@ pub(crate) mod cache;
 mod canonical;
 pub(crate) mod convert;
 pub mod from_json;
+pub(crate) mod items;
 pub(crate) mod json;
 pub(crate) mod lossless;
 mod read;

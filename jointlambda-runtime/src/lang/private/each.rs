@@ -11,7 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     codec,
-    codec::{lossless::Checker, shape::Shapes},
+    codec::{
+        items::EncodedItems,
+        lossless::{self, Checker},
+        shape::Shapes,
+    },
     definition::VarIndex,
     error::{Failed, Fault},
     lang::machine::{
@@ -25,7 +29,7 @@ use crate::{
 /// The elements that are still to come.
 ///
 /// A small list is sent again in each turn. A stored list does not change: later turns carry a reference to
-/// it, and the loop's counter says which elements are left.
+/// it, and the loop's counter says which elements are left. Each turn decodes only its own element of such a list.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Each<T> {
     items: VecDeque<T>,
@@ -37,6 +41,9 @@ pub struct Each<T> {
     /// Where the list is stored, if it was read from there.
     #[serde(skip)]
     stored: Option<Stored>,
+    /// The elements of a stored list after `items`.
+    #[serde(skip)]
+    unread: EncodedItems,
     /// The elements after `items`, if they are kept in their stored form: an `Each` of that form.
     #[serde(skip)]
     rest: Option<Box<dyn Any + Send>>,
@@ -48,7 +55,7 @@ pub struct Each<T> {
 /// panics, this matters only if the loop gets that far.
 pub fn each<I: IntoIterator>(items: I, max_turns: u32) -> Each<I::Item> {
     let mut iterator = items.into_iter();
-    let mut each = Each { items: VecDeque::new(), panic: None, at: 0, stored: None, rest: None };
+    let mut each = Each::new(VecDeque::new());
     while each.items.len() <= max_turns as usize {
         match catch_unwind(AssertUnwindSafe(|| iterator.next())) {
             Ok(Some(item)) => each.items.push_back(item),
@@ -81,8 +88,7 @@ pub(crate) fn as_it_is<'a, T: Travel>(copies: &'a Copies<'a>, index: VarIndex) -
     Var { index, copies, encode: Each::to_travel, hold, take: Each::from_held, shape: Shapes::of::<Each<T>> }
 }
 
-/// The variable of any other list. Its elements are converted to their stored form once, and back one at a time: only
-/// the head of the loop takes the variable, and asks for one element.
+/// The variable of any other list. Its elements are converted to their stored form once, and back one at a time.
 pub(crate) fn converted<'a, T: Carried<'a, M>, M>(
     copies: &'a Copies<'a>,
     index: VarIndex,
@@ -101,7 +107,7 @@ pub(crate) fn converted<'a, T: Carried<'a, M>, M>(
         take: |held, reading| {
             let mut rest = Each::<T::Wire>::from_held(held, reading)?;
             let items = rest.next().map(|wire| T::read(wire, reading.copies)).into_iter().collect();
-            Ok(Each { items, panic: None, at: 0, stored: None, rest: Some(Box::new(rest)) })
+            Ok(Each { rest: Some(Box::new(rest)), ..Each::new(items) })
         },
         shape: Shapes::of::<Each<T::Wire>>,
     }
@@ -112,25 +118,29 @@ fn hold<T: Travel>(each: Box<dyn Any + Send>) -> Held {
 }
 
 impl<T> Each<T> {
+    fn new(items: VecDeque<T>) -> Self {
+        Each { items, panic: None, at: 0, stored: None, unread: EncodedItems::default(), rest: None }
+    }
+
     fn to_wire<'a, M>(&self, name: &str) -> Result<Each<T::Wire>, Fault>
     where
         T: Carried<'a, M>,
     {
         let items = self.items.iter().map(|item| codec::decode(&item.encode(name)?, name));
         let items = items.collect::<Result<_, _>>()?;
-        Ok(Each { items, panic: self.panic.clone(), at: self.at, stored: None, rest: None })
+        Ok(Each { panic: self.panic.clone(), at: self.at, ..Each::new(items) })
     }
 
+    /// The list for one turn. Only the head of the loop takes the variable, and asks for one element.
     fn from_held(held: Held, Reading { name, turn, .. }: Reading<'_>) -> Result<Self, Fault>
     where
-        Self: Travel,
+        T: Travel,
     {
-        let value = match held {
-            Held::Here(each, _) => return Ok(released(each)),
-            held => held.into_value(name)?,
+        let mut each = match held {
+            Held::Here(each, _) => released(each),
+            held => Self::resumed(&held.into_value(name)?, name, turn)?,
         };
-        let mut each: Self = decode(&value, name)?;
-        each.resume(&value, turn);
+        each.read_next(name)?;
         Ok(each)
     }
 
@@ -147,14 +157,39 @@ impl<T> Each<T> {
         }
     }
 
-    /// Drops the elements of earlier turns, which a stored list still has.
-    fn resume(&mut self, came: &Value, turn: u32) {
-        if let Value::Lasting(_, stored) = came {
-            self.stored = *stored;
+    /// Reads a list without the elements of earlier turns, which a stored list still has.
+    fn resumed(value: &Value, name: &str, turn: u32) -> Result<Self, Fault>
+    where
+        T: Travel,
+    {
+        let (stored, split) = match value {
+            Value::Lasting(bytes, Some(stored)) => (Some(*stored), EncodedItems::split_off(bytes)),
+            _ => (None, None),
+        };
+        let mut each: Self = match split {
+            Some((unread, emptied)) => Each { unread, ..codec::decode(&emptied, name)? },
+            None => decode(value, name)?,
+        };
+        each.stored = stored;
+
+        let earlier = turn.saturating_sub(each.at);
+        each.items.drain(..each.items.len().min(earlier as usize));
+        each.unread.drop_next(earlier as usize);
+        each.at += earlier;
+        Ok(each)
+    }
+
+    /// Decodes the next element of a stored list.
+    fn read_next(&mut self, name: &str) -> Result<(), Fault>
+    where
+        T: Travel,
+    {
+        if self.items.is_empty()
+            && let Some(bytes) = self.unread.take_next()
+        {
+            self.items.push_back(lossless::decode(&bytes, name)?);
         }
-        while self.at < turn && self.items.pop_front().is_some() {
-            self.at += 1;
-        }
+        Ok(())
     }
 }
 
@@ -198,6 +233,8 @@ const _: fn(Range<u8>) -> Range<u8> = each_in_range;
 
 #[cfg(test)]
 mod tests {
+    use std::{cell::Cell, iter};
+
     use super::*;
     use crate::{definition::CloudIndex, id::Digest, wire::envelope::StoredIn};
 
@@ -223,27 +260,57 @@ mod tests {
     }
 
     /// Reads a stored list in a later turn.
-    fn read_back(list: &Each<u32>, turn: u32) -> (Each<u32>, Stored) {
+    fn read_back<T: Travel>(list: &Each<T>, turn: u32) -> (Each<T>, Stored) {
         let Ok(Value::Lasting(bytes, None)) = list.to_travel("a list") else {
             panic!("it is not stored yet")
         };
         let (cloud, digest, len) = (CloudIndex(0), Digest::of(&bytes), bytes.len() as u32);
         let stored = Stored { cloud, place: StoredIn::Object, digest, len };
-        let mut read: Each<u32> = codec::decode(&bytes, "a list").unwrap();
-        read.resume(&Value::Lasting(bytes, Some(stored)), turn);
-        (read, stored)
+        (Each::resumed(&Value::Lasting(bytes, Some(stored)), "a list", turn).unwrap(), stored)
+    }
+
+    /// What the head of a loop does.
+    fn take_turn<T: Travel>(list: &mut Each<T>) -> Option<T> {
+        list.read_next("a list").unwrap();
+        list.next()
+    }
+
+    #[test]
+    fn a_turn_decodes_only_its_own_element_of_a_stored_list() {
+        thread_local!(static DECODED: Cell<u32> = const { Cell::new(0) });
+
+        #[derive(Debug, PartialEq, Serialize)]
+        struct Counted(u32);
+
+        impl<'de> Deserialize<'de> for Counted {
+            fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                DECODED.set(DECODED.get() + 1);
+                u32::deserialize(from).map(Counted)
+            }
+        }
+
+        let bytes = codec::encode(&each((0..1_000).map(Counted), 10_000), "a list").unwrap();
+        let stored = read_back(&each([1], 1), 0).1;
+        let mut list = Each::resumed(&Value::Lasting(bytes, Some(stored)), "a list", 700).unwrap();
+
+        assert_eq!([take_turn(&mut list), take_turn(&mut list)], [Some(Counted(700)), Some(Counted(701))]);
+        assert_eq!(DECODED.get(), 2);
     }
 
     #[test]
     fn a_stored_list_keeps_its_name_and_goes_on_where_the_loop_is() {
-        let mut list = each(10..15_u32, 100);
-        // Turn 0 calls nothing. The list first travels in turn 1.
-        assert_eq!((list.next(), list.next()), (Some(10), Some(11)));
-        for (turn, left) in [(2, vec![12, 13, 14]), (4, vec![14]), (5, vec![])] {
-            let (mut read, stored) = read_back(&list, turn);
-            assert_eq!(read.to_travel("a list").unwrap(), Value::Stored(stored));
-            assert_eq!(read.by_ref().collect::<Vec<_>>(), left);
-            assert_eq!(read.to_travel("a list").unwrap(), Value::Stored(stored));
+        // A list of numbers below 256 has a form of its own.
+        for first in [10_u32, 1_000] {
+            let mut list = each(first..first + 5, 100);
+            // Turn 0 calls nothing. The list first travels in turn 1.
+            assert_eq!((list.next(), list.next()), (Some(first), Some(first + 1)));
+
+            for turn in [2, 4, 5, 6] {
+                let (mut read, stored) = read_back(&list, turn);
+                assert_eq!(read.to_travel("a list").unwrap(), Value::Stored(stored));
+                assert!(iter::from_fn(|| take_turn(&mut read)).eq(first + turn..first + 5));
+                assert_eq!(read.to_travel("a list").unwrap(), Value::Stored(stored));
+            }
         }
     }
 
@@ -254,8 +321,7 @@ mod tests {
         for turn in 1..=5 {
             assert_eq!(list.next(), Some(9 + turn));
             let bytes = list.to_travel("a list").unwrap().bytes().unwrap().clone();
-            list = codec::decode(&bytes, "a list").unwrap();
-            list.resume(&Value::Inline(bytes.clone()), turn);
+            list = Each::resumed(&Value::Inline(bytes.clone()), "a list", turn).unwrap();
             lengths.push(bytes.len());
         }
         assert!(lengths.is_sorted_by(|longer, shorter| longer > shorter), "{lengths:?}");
@@ -264,9 +330,9 @@ mod tests {
 
     #[test]
     fn a_stored_list_panics_when_the_loop_gets_there() {
-        let list = each((0..9_u32).map(|n| 10 / (2 - n)), 100);
-        assert_eq!(read_back(&list, 1).0.next(), Some(10));
-        assert!(catch_unwind(AssertUnwindSafe(|| read_back(&list, 2).0.next())).is_err());
+        let list = each((0..9_u32).map(|n| 1_000 / (2 - n)), 100);
+        assert_eq!(take_turn(&mut read_back(&list, 1).0), Some(1_000));
+        assert!(catch_unwind(AssertUnwindSafe(|| take_turn(&mut read_back(&list, 2).0))).is_err());
     }
 
     #[test]
