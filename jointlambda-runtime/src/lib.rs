@@ -60,7 +60,7 @@ pub use client::{
 };
 pub use codec::cache::cache;
 #[doc(hidden)]
-pub use codec::{from_json, json::Tree};
+pub use codec::{from_json, json::Layout};
 pub use definition::{
     fusion_plan::Fusion,
     limit::{Limit, LimitNumbers, Rate},

@@ -7,9 +7,37 @@ mod tree;
 use rmp::Marker;
 use serde::Serialize;
 
-pub(crate) use self::reason::reason;
-pub use self::tree::Tree;
+pub(crate) use self::{reason::reason, tree::Tree};
 use super::MAX_NESTING;
+
+/// How JSON is laid out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layout {
+    /// On one line.
+    Compact,
+    /// Indented, with a line for each item.
+    Pretty,
+}
+
+impl Layout {
+    /// The JSON of a value, with text for what JSON lacks. Only such a value needs a tree, which takes much more time and memory.
+    ///
+    /// # Errors
+    /// The value's `Serialize` fails.
+    pub fn json(self, value: &impl Serialize) -> Result<String, serde_json::Error> {
+        match self.write(value) {
+            Ok(json) if !hides_special_number(value, &json) => Ok(json),
+            _ => self.write(&Tree::of(value)?),
+        }
+    }
+
+    fn write(self, value: &impl Serialize) -> Result<String, serde_json::Error> {
+        match self {
+            Layout::Compact => serde_json::to_string(value),
+            Layout::Pretty => serde_json::to_string_pretty(value),
+        }
+    }
+}
 
 /// The JSON of a value. `Err` has its beginning, if the bytes end early or the text exceeds `limit` bytes.
 pub(crate) fn to_json(bytes: &[u8], limit: usize) -> Result<String, String> {
@@ -23,22 +51,20 @@ pub(crate) fn to_json(bytes: &[u8], limit: usize) -> Result<String, String> {
 /// The JSON that serde writes for a value. That would have `null` for a NaN or an infinity, so those are refused.
 pub(crate) fn exact(value: &impl Serialize) -> Result<String, String> {
     let json = serde_json::to_string(value).map_err(|why| why.to_string())?;
+    if hides_special_number(value, &json) {
+        return Err("it has a NaN or an infinity: use an `Option`".to_owned());
+    }
+    Ok(json)
+}
+
+/// Whether serde's JSON of a value has `null` for a NaN or an infinity.
+fn hides_special_number(value: &impl Serialize, json: &str) -> bool {
     let count_marks =
         |json: &str| [r#""NaN""#, r#""inf""#, r#""-inf""#].map(|mark| json.matches(mark).count());
 
     let marked =
         json.contains("null").then(|| to_json(&super::encode(value, "").ok()?, usize::MAX).ok()).flatten();
-    match marked {
-        Some(marked) if count_marks(&marked) > count_marks(&json) => {
-            Err("it has a NaN or an infinity: use an `Option`".to_owned())
-        }
-        _ => Ok(json),
-    }
-}
-
-/// The JSON of a value, with text for what JSON lacks. Only such a value needs a [`Tree`], which takes much more memory.
-pub(crate) fn of_value(value: &impl Serialize) -> Option<String> {
-    exact(value).ok().or_else(|| serde_json::to_string(&Tree::of(value).ok()?).ok())
+    marked.is_some_and(|marked| count_marks(&marked) > count_marks(json))
 }
 
 struct Json<'b> {

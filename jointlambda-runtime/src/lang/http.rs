@@ -51,7 +51,7 @@ impl Http {
             input: |json, parameters| {
                 Ok(AnyInput::of::<I>(from_json::input(json, parameters, Unknown::RefusedAlone)?.value))
             },
-            output: |output| codec::json::of_value(&output.decode::<O>().ok()?),
+            output: |output| codec::json::Layout::Compact.json(&output.decode::<O>().ok()?).ok(),
             is_result,
         }
     }

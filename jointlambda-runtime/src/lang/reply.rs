@@ -107,7 +107,9 @@ pub(crate) struct ReplyType(fn(&[u8]) -> Option<String>);
 impl ReplyType {
     /// `None` for [`NoReplies`].
     pub(crate) fn of<R: Travel>() -> Option<Self> {
-        let json = |reply: &[u8]| codec::json::of_value(&codec::decode::<R>(reply, "a reply").ok()?);
+        let json = |reply: &[u8]| {
+            codec::json::Layout::Compact.json(&codec::decode::<R>(reply, "a reply").ok()?).ok()
+        };
         (TypeId::of::<R>() != TypeId::of::<NoReplies>()).then_some(ReplyType(json))
     }
 

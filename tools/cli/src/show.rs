@@ -9,16 +9,8 @@ use std::{any::Any, fmt};
 
 use serde::Serialize;
 
-use jointlambda_runtime::{ErrorChain, Tree, error::Error, private::Probe, untyped::AnyOutput};
-
-/// The layout of JSON.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Layout {
-    /// On one line.
-    Compact,
-    /// On several lines, for people.
-    Pretty,
-}
+pub use jointlambda_runtime::Layout;
+use jointlambda_runtime::{ErrorChain, error::Error, private::Probe, untyped::AnyOutput};
 
 /// The outcome of a workflow function, as text.
 #[derive(Debug)]
@@ -46,14 +38,14 @@ pub trait ShowText<T> {
 impl<T: Serialize, E: Serialize + fmt::Display + 'static> ShowText<Result<T, E>> for &&Probe<Result<T, E>> {
     fn show(&self) -> Show<Result<T, E>> {
         |outcome, layout| match outcome {
-            Ok(value) => json(value, layout).map(Shown::Value),
+            Ok(value) => layout.json(value).map(Shown::Value),
             Err(error) => {
                 let text = match (error as &dyn Any).downcast_ref::<Error>() {
                     Some(error) => format!("{error:?}"),
                     None if (error as &dyn Any).is::<ErrorChain>() => format!("{error:#}"),
                     None => error.to_string(),
                 };
-                Ok(Shown::Error { text, json: json(error, layout)? })
+                Ok(Shown::Error { text, json: layout.json(error)? })
             }
         }
     }
@@ -68,10 +60,8 @@ pub trait ShowError<T> {
 impl<T: Serialize, E: Serialize> ShowError<Result<T, E>> for &Probe<Result<T, E>> {
     fn show(&self) -> Show<Result<T, E>> {
         |outcome, layout| match outcome {
-            Ok(value) => json(value, layout).map(Shown::Value),
-            Err(error) => {
-                Ok(Shown::Error { text: json(error, Layout::Compact)?, json: json(error, layout)? })
-            }
+            Ok(value) => layout.json(value).map(Shown::Value),
+            Err(error) => Ok(Shown::Error { text: Layout::Compact.json(error)?, json: layout.json(error)? }),
         }
     }
 }
@@ -84,7 +74,7 @@ pub trait ShowValue<T> {
 
 impl<T: Serialize> ShowValue<T> for Probe<T> {
     fn show(&self) -> Show<T> {
-        |outcome, layout| json(outcome, layout).map(Shown::Value)
+        |outcome, layout| layout.json(outcome).map(Shown::Value)
     }
 }
 
@@ -97,14 +87,6 @@ pub(crate) fn untyped(output: &AnyOutput) -> Option<Shown> {
         Some(error) => Shown::Error { text: error.to_owned(), json: error.to_owned() },
         None => Shown::Value(inside(r#"{"Ok":"#).unwrap_or(&whole).to_owned()),
     })
-}
-
-fn json<T: Serialize>(value: &T, layout: Layout) -> Result<String, serde_json::Error> {
-    let tree = Tree::of(value)?;
-    match layout {
-        Layout::Compact => serde_json::to_string(&tree),
-        Layout::Pretty => serde_json::to_string_pretty(&tree),
-    }
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use serde_json::{Error, Value, value::RawValue};
 const AS_IT_IS: &str = "$serde_json::private::";
 
 /// A JSON value.
-pub enum Tree {
+pub(crate) enum Tree {
     /// Raw JSON.
     Leaf(String),
     /// An array.
@@ -30,7 +30,7 @@ impl Tree {
     ///
     /// # Errors
     /// Its `Serialize` fails.
-    pub fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self, Error> {
+    pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Result<Self, Error> {
         value.serialize(TreeSerializer)
     }
 
