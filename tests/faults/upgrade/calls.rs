@@ -96,12 +96,14 @@ fn a_call_moves() {
 fn a_migrated_run_is_a_start_on_neither_version() {
     let releases = released!(middle, middle_later);
     World::run(&releases, async |world| {
-        let versions =
-            async || Vec::from_iter(world.clients[1].runs_by_version(None).await.unwrap().into_values());
+        let workflows = ["another", releases[1].definition.name];
+        let versions = async || {
+            Vec::from_iter(world.clients[1].runs_by_version_of(&workflows).await.unwrap().into_values())
+        };
 
         start(world).await;
         let [old] = &versions().await[..] else { panic!("only one version has a run") };
-        assert!(old.is_other_version && old.last_start.is_some(), "{old:?}");
+        assert!(old.workflow.as_deref() == Some(workflows[1]) && old.last_start.is_some(), "{old:?}");
         assert_eq!((old.open_run.as_deref(), old.failed_run.as_deref()), (Some(KEY), None));
 
         take_over(world, releases[1]).await;

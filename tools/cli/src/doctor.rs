@@ -1,10 +1,13 @@
 //! `doctor`: finds problems of a deployment or a store, and says how to fix them. It changes no run.
 
+mod scans;
+
 use std::{collections::BTreeSet, process::ExitCode, time::Duration};
 
 use clap::{Args, Command};
 use serde::Serialize;
 
+use self::scans::Scans;
 use super::{
     Cli,
     exit::{FAILED, Trouble, one_line},
@@ -16,10 +19,7 @@ use super::{
 };
 use jointlambda_runtime::{
     ClocksApart, LimitReport, ValuesOf,
-    client::{
-        CleanupTrouble, Client, Keys, MAX_LISTED, RunError, RunReport, RunSummary, Status, StoreProbe,
-        Survey, Which,
-    },
+    client::{CleanupTrouble, Client, Keys, MAX_LISTED, RunError, RunReport, StoreProbe, Survey},
     definition::{
         Definition,
         losses::{Loss, Stores, losses},
@@ -161,7 +161,12 @@ struct Seen {
 }
 
 impl Seen {
-    async fn by(client: &Client, args: &DoctorArgs, cli: &Cli) -> Result<Self, RunError> {
+    async fn by(
+        client: &Client,
+        args: &DoctorArgs,
+        cli: &Cli,
+        scans: Option<&Scans>,
+    ) -> Result<Self, RunError> {
         let answers = client.answers().await;
         let home = usize::from(cli.definition().home);
         let mut seen = Seen {
@@ -187,7 +192,7 @@ impl Seen {
             return Ok(seen);
         }
 
-        match seen.read_runs(client, args, home).await {
+        match seen.read_runs(client, cli, scans).await {
             // The caller opens a store again if the process that had it has ended.
             Err(error) if args.at.store.is_some() => return Err(error),
             read => seen.incomplete = read.err().map(|error| one_line(&chain(&error))),
@@ -195,7 +200,8 @@ impl Seen {
         Ok(seen)
     }
 
-    async fn read_runs(&mut self, client: &Client, args: &DoctorArgs, home: usize) -> Result<(), RunError> {
+    async fn read_runs(&mut self, client: &Client, cli: &Cli, scans: Option<&Scans>) -> Result<(), RunError> {
+        let home = usize::from(cli.definition().home);
         self.shares_secret = client.shares_secret().await?;
         self.unswept_for = client.unswept_for().await?;
         self.cleanups = client.cleanup_trouble().await?;
@@ -219,17 +225,8 @@ impl Seen {
             }
         }
 
-        if args.all {
-            let is_other = |run: &RunSummary| {
-                run.is_of_another_version && matches!(run.status, Status::Running | Status::Cancelling)
-            };
-            let list = client.scan(Which::All, MAX_LISTED, is_other).await?;
-            self.damaged.extend(list.damaged.iter().cloned());
-            self.of_other_versions = Some(list.into());
-
-            let others =
-                client.runs_by_version(None).await?.into_iter().filter(|(_, runs)| runs.is_other_version);
-            self.redrivable = others.filter_map(|(id, runs)| Some((id, runs.failed_run?))).collect();
+        if let Some(scans) = scans {
+            scans.add_to(self, client, cli).await?;
         }
         self.in_old_tables = client.open_in_old_tables().await.map(Keys::from).map_err(|error| chain(&error));
         Ok(())
@@ -237,9 +234,10 @@ impl Seen {
 }
 
 pub(super) fn doctor(args: &DoctorArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
+    let scans = args.all.then(|| Scans::new(&args.at, all));
     let mut each = Vec::new();
     for cli in args.at.with_runs(all) {
-        each.push((cli, examine(args, cli)?));
+        each.push((cli, examine(args, cli, scans.as_ref())?));
     }
     let findings = merged(&each);
     print(&if args.json {
@@ -281,10 +279,12 @@ fn merged(each: &[(&Cli, Vec<Finding>)]) -> Vec<Finding> {
     [common, own].concat()
 }
 
-fn examine(args: &DoctorArgs, cli: &Cli) -> Result<Vec<Finding>, Trouble> {
+fn examine(args: &DoctorArgs, cli: &Cli, scans: Option<&Scans>) -> Result<Vec<Finding>, Trouble> {
     let ask = async |client: &Client| {
         let refusal = client.check_deadline().await.err();
-        Seen::by(client, args, cli).await.map(|seen| (seen, client.deadline(), refusal, client.drawn()))
+        Seen::by(client, args, cli, scans)
+            .await
+            .map(|seen| (seen, client.deadline(), refusal, client.drawn()))
     };
     // The settings say which clouds to ask.
     let seen = runtime()?.block_on(args.at.ask(cli, Use::Look, ask))?;

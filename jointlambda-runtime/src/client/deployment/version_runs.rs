@@ -27,8 +27,8 @@ const ENTRIES: usize = 1_000;
 pub struct VersionRuns {
     /// The hash of its definition, if it has a lock file.
     pub definition: Option<Hash>,
-    /// Whether it is another version of the client's own workflow.
-    pub is_other_version: bool,
+    /// Its workflow, if that is among those that the scan was asked for.
+    pub workflow: Option<String>,
     /// The key of a run that has not ended.
     pub open_run: Option<String>,
     /// The key of a run that has not returned a value, and that no other run continues. A redrive would need the version.
@@ -46,6 +46,15 @@ impl<W> Client<W> {
     ) -> Result<BTreeMap<DeploymentId, VersionRuns>, Fault> {
         self.scan_versions(table, &[(self.core.runtime.definition.name, self.deployment_in_use().await?)])
             .await
+    }
+
+    /// Like [`runs_by_version`](Self::runs_by_version) for the home table, and says which versions belong to these workflows.
+    pub async fn runs_by_version_of(
+        &self,
+        workflows: &[&str],
+    ) -> Result<BTreeMap<DeploymentId, VersionRuns>, Fault> {
+        let core = self.core.located().await?;
+        core.scan_versions(&[(core.runtime.definition.name, core.runtime.deployment)], workflows).await
     }
 
     /// The deployment on which this client starts runs.
@@ -85,14 +94,25 @@ impl<W> Client<W> {
     ) -> Result<BTreeMap<DeploymentId, VersionRuns>, Fault> {
         let home = self.core.located().await?;
         let core = table.map_or_else(|| Core::clone(&home), |table| home.on_table(table));
+        core.scan_versions(workflows, &[]).await
+    }
+}
+
+impl Core {
+    /// Completes the lists of failures of `workflows`, and finds the versions of `sought`.
+    async fn scan_versions(
+        &self,
+        workflows: &[(&str, DeploymentId)],
+        sought: &[&str],
+    ) -> Result<BTreeMap<DeploymentId, VersionRuns>, Fault> {
         let mut versions = BTreeMap::new();
         let mut after = None;
-        let catch_ups = workflows.iter().map(|&(name, current)| CatchUp::new(core.rows(), name, current));
+        let catch_ups = workflows.iter().map(|&(name, current)| CatchUp::new(self.rows(), name, current));
         let mut catch_ups = Vec::from_iter(catch_ups);
 
         loop {
-            let page = core.rows().runs(after.as_ref(), PAGE).await?;
-            let rows = core.rows().get_each(&page.keys).await?;
+            let page = self.rows().runs(after.as_ref(), PAGE).await?;
+            let rows = self.rows().get_each(&page.keys).await?;
             for catch_up in &mut catch_ups {
                 catch_up.add(&page.keys, &rows).await;
             }
@@ -102,7 +122,9 @@ impl<W> Client<W> {
                 let Some((id, row)) = key.as_run().zip(row.transpose()) else { continue };
 
                 let added = match row.and_then(|row| Run::of(id, &row)) {
-                    Ok(run) => core.add_run(versions.entry(run.record.deployment).or_default(), &run).await,
+                    Ok(run) => {
+                        self.add_run(versions.entry(run.record.deployment).or_default(), &run, sought).await
+                    }
                     Err(fault) => Err(fault),
                 };
                 added.or_else(|fault| if fault.is_damage() { Ok(()) } else { Err(fault) })?;
@@ -117,9 +139,7 @@ impl<W> Client<W> {
             }
         }
     }
-}
 
-impl Core {
     /// The key of a run of a deployment that can be redriven. The runs of other deployments cost only their entries in the index.
     async fn listed_run_to_redrive(&self, workflow: &str, of: DeploymentId) -> Result<Option<String>, Fault> {
         let mut latest = Some(Timestamp::MAX);
@@ -158,7 +178,7 @@ impl Core {
         Ok(is_needed.then_some(run.record.key))
     }
 
-    async fn add_run(&self, version: &mut VersionRuns, run: &Run) -> Result<(), Fault> {
+    async fn add_run(&self, version: &mut VersionRuns, run: &Run, sought: &[&str]) -> Result<(), Fault> {
         let record = &run.record;
         version.definition = record.relations.lock.as_ref().map(|locked| Hash(locked.definition));
         if is_started_by_client(run) {
@@ -174,8 +194,10 @@ impl Core {
             version.failed_run = Some(record.key.clone());
         }
 
-        if !version.is_other_version && record.deployment != self.runtime.deployment {
-            version.is_other_version = self.is_own(run).await?;
+        for &workflow in sought {
+            if version.workflow.is_none() && self.rows().is_of(workflow, run).await? {
+                version.workflow = Some(workflow.to_owned());
+            }
         }
         Ok(())
     }
