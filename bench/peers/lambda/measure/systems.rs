@@ -46,7 +46,7 @@ impl System {
         }
     }
 
-    /// The floor has no map, and fusion changes nothing in a map.
+    /// The floor has no map, and fusion saves only one of a map's invocations.
     pub(crate) fn has(self, shape: Shape) -> bool {
         shape == Shape::Chain || matches!(self, System::Fused | System::Durable)
     }
