@@ -154,7 +154,7 @@ const fn key(name: &'static str, example: &'static str) -> Key {
 
 const FUNCTION: &[Key] = &[
     key("on", "on = AWS"),
-    key("failover", "failover = [ALI]"),
+    key("failover", "failover = [ALIYUN]"),
     key("home", "home"),
     key("memory", "memory = 2048"),
     key("timeout", "timeout = \"120s\""),
@@ -311,7 +311,7 @@ fn event_key(entry: &Entry, diagnostics: &mut Diagnostics) -> Option<syn::Path> 
             .first()?
             .path("the name of a function", diagnostics),
         Shape::Value(_) => {
-            entry.wrong("its keys in parentheses", "events(key = customer)", diagnostics);
+            entry.wrong("its options in parentheses", "events(key = customer)", diagnostics);
             None
         }
     }
@@ -321,7 +321,7 @@ fn retry(entry: &Entry, constants: &mut Vec<Constant>, diagnostics: &mut Diagnos
     let mut retry = RetryArgs { word: Some(entry.word.clone()), ..RetryArgs::default() };
     let Shape::List(list) = &entry.shape else {
         entry.wrong(
-            "its keys in parentheses",
+            "its options in parentheses",
             "retry(attempts = 3, backoff = \"200ms\", jitter = 20)",
             diagnostics,
         );
@@ -331,7 +331,9 @@ fn retry(entry: &Entry, constants: &mut Vec<Constant>, diagnostics: &mut Diagnos
     if !entries.iter().any(|entry| entry.key.name == "attempts") {
         diagnostics.error(
             &entry.word,
-            "`retry` without `attempts` tries nothing again\nhelp: write `retry(attempts = 3)`",
+            "`retry` without `attempts` tries nothing again\n\
+             note: `attempts` says how often the function may be tried\n\
+             help: write `retry(attempts = 3)`",
         );
     }
     for entry in entries {
@@ -358,20 +360,22 @@ fn retry(entry: &Entry, constants: &mut Vec<Constant>, diagnostics: &mut Diagnos
 fn batch(entry: &Entry, diagnostics: &mut Diagnostics) -> BatchArgs {
     let mut batch = BatchArgs { word: entry.word.clone(), size: None, wait_ms: None };
     let Shape::List(list) = &entry.shape else {
-        entry.wrong("its keys in parentheses", BATCH_EXAMPLE, diagnostics);
+        entry.wrong("its options in parentheses", BATCH_EXAMPLE, diagnostics);
         return batch;
     };
     let entries = entries(list.stream(), "batch", BATCH, diagnostics);
     let missing = |name| !entries.iter().any(|entry| entry.key.name == name);
     let what = match (missing("size"), missing("wait")) {
-        (true, true) => "`size` and `wait` say when it is complete",
-        (true, false) => "`size` says how many make it full",
-        (false, true) => "`wait` says how long one that is not full gathers",
+        (true, true) => "`size` and `wait` say when a batch runs",
+        (true, false) => "`size` is the number of calls at which a batch runs",
+        (false, true) => "`wait` is the time after which a batch runs even if it is not full",
         (false, false) => "",
     };
     if !what.is_empty() {
         diagnostics
-            .error(&entry.word, format!("`batch` has no default: {what}\nhelp: write `{BATCH_EXAMPLE}`"));
+            .error(&entry.word, format!("`batch` has no default: {what}\n\
+                note: `size` and `wait` decide what a call costs and how long it waits, so you must choose both\n\
+                help: write `{BATCH_EXAMPLE}`"));
     }
     for entry in entries {
         match entry.key.name {
@@ -411,7 +415,7 @@ fn entries(
                 let at: TokenStream = tokens.iter().cloned().collect();
                 let options = suggest::all_of(keys.iter().map(|key| key.name));
                 diagnostics
-                    .error(&at, format!("`{owner}` takes `key = value`\nhelp: the keys are {options}"));
+                    .error(&at, format!("`{owner}` takes `option = value`\nhelp: the options are {options}"));
                 continue;
             }
         };
@@ -421,7 +425,7 @@ fn entries(
             continue;
         }
         if let Some(next) = next_key(after, keys) {
-            let rule = format!("a comma is missing before `{next}`\nhelp: the keys are separated by commas");
+            let rule = format!("a comma is missing before `{next}`\nhelp: separate the options by commas");
             diagnostics.error(next, rule);
             continue;
         }
@@ -470,8 +474,10 @@ fn known(
         let names = || keys.iter().map(|key| key.name);
         let guess = suggest::did_you_mean(&word.to_string(), names());
         let options = suggest::all_of(names());
-        diagnostics
-            .error(word, format!("unknown key `{word}` of `{owner}`\nhelp: {guess}the keys are {options}"));
+        diagnostics.error(
+            word,
+            format!("unknown option `{word}` of `{owner}`\nhelp: {guess}the options are {options}"),
+        );
     }
     found
 }
@@ -542,8 +548,10 @@ impl Entry {
             [TokenTree::Group(list)] if list.delimiter() == Delimiter::Bracket => {
                 let names = self.clouds(diagnostics);
                 if list.stream().is_empty() {
-                    let rule =
-                        format!("`{}` names no cloud\nhelp: write `{0} = any` for all of them", self.word);
+                    let rule = format!(
+                        "`{}` names no cloud\nhelp: name a cloud, or write `{0} = any` to allow every cloud of the workflow",
+                        self.word
+                    );
                     diagnostics.error(&list.to_token_stream(), rule);
                 }
                 match names.first() {

@@ -39,8 +39,8 @@ impl Conditions {
             Conditions::Fails(at) => {
                 diagnostics.error_instead_of_rustc(
                     &of(source)[at],
-                    "this `cfg` is off in this build, but all binaries of a workflow share one definition\n\
-                     help: remove it, and put the `#[cfg]` inside of a function's body",
+                    "this `cfg` is off in this build, but all binaries of a workflow must have the same parameters and functions\n\
+                     help: remove the `#[cfg]`, or put it inside a function's body",
                 );
                 None
             }

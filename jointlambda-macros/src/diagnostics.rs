@@ -1,11 +1,11 @@
 //! Collects errors: each pass adds its own, and the macro reports all at once.
 //!
-//! This module does not decide what is an error. A message has the rule, and on a second line `help: ` with
-//! the fix and the valid options:
+//! This module does not decide what is an error. The first line of a message has the rule. A line `note: ` gives
+//! the reason, unless the rule makes it plain. The last line, `help: `, has the fix and the valid options:
 //!
 //! ```text
 //! unknown cloud `AWZ`
-//! help: did you mean `AWS`? The declared clouds are `AWS` and `ALI`
+//! help: did you mean `AWS`? The declared clouds are `AWS` and `ALIYUN`
 //! ```
 
 use proc_macro2::{Delimiter, Group, Literal, Span, TokenStream, TokenTree};
@@ -59,7 +59,7 @@ impl Diagnostics {
         Self::default()
     }
 
-    /// Adds an error. `message` is `"rule\nhelp: fix"`.
+    /// Adds an error. `message` is `"rule\nhelp: fix"` or `"rule\nnote: reason\nhelp: fix"`.
     pub(crate) fn error(&mut self, at: impl Place, message: impl Into<String>) {
         let (start, end) = at.ends();
         self.errors.push(Diagnostic { start, end, message: message.into() });

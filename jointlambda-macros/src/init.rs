@@ -10,7 +10,7 @@ use crate::diagnostics::Diagnostics;
 pub(crate) fn expand(args: &TokenStream, item: TokenStream) -> TokenStream {
     let mut diagnostics = Diagnostics::new();
     if !args.is_empty() {
-        diagnostics.error(args, "`#[init]` takes no keys\nhelp: remove them");
+        diagnostics.error(args, "`#[init]` takes no options\nhelp: remove them");
     }
     let Ok(function) = syn::parse2::<ItemFn>(item.clone()) else {
         diagnostics
@@ -22,19 +22,23 @@ pub(crate) fn expand(args: &TokenStream, item: TokenStream) -> TokenStream {
     if sig.asyncness.is_none() || !sig.generics.params.is_empty() {
         diagnostics.error(
             &sig.ident,
-            "a function with `#[init]` is `async`, and has no generics\nhelp: write `async fn name() -> Result<…>`",
+            "a function with `#[init]` is `async`, and has no generics\n\
+             note: jointlambda calls this function for you, once in each process\n\
+             help: write `async fn name() -> Result<…>`",
         );
     }
     if let Some(input) = sig.inputs.first() {
         diagnostics.error(
             input,
-            "a function with `#[init]` takes nothing\nhelp: read what it needs from the environment",
+            "a function with `#[init]` takes no parameters\n\
+             note: jointlambda calls this function for you, and has no arguments to pass\n\
+             help: read what the function needs from the environment",
         );
     }
     if matches!(sig.output, syn::ReturnType::Default) {
         diagnostics.error(
             &sig.ident,
-            "a function with `#[init]` gives the value that it makes\nhelp: write `-> Result<…>`",
+            "a function with `#[init]` must return the value that it creates\nhelp: write `-> Result<…>`",
         );
     }
     if !diagnostics.is_empty() {

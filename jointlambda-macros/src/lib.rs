@@ -132,7 +132,7 @@ fn expand_module(input: TokenStream, args: &TokenStream) -> TokenStream {
     if !args.is_empty() {
         diagnostics.error(
             args,
-            "`#[workflow_mod]` takes no keys\nhelp: write them on the function, `#[workflow(home = AWS)]`",
+            "`#[workflow_mod]` takes no options\nhelp: write them on the workflow function, as in `#[workflow(home = AWS)]`",
         );
     }
     match scan::module(&input) {
@@ -145,8 +145,12 @@ fn expand_module(input: TokenStream, args: &TokenStream) -> TokenStream {
             quote!(#head #module)
         }
         None => {
-            diagnostics
-                .error(&input, "`#[workflow_mod]` belongs on an inline module\nhelp: write `mod name { … }`");
+            diagnostics.error(
+                &input,
+                "`#[workflow_mod]` belongs on an inline module\n\
+                 note: the macro must see all items of the module\n\
+                 help: write `mod name { … }`",
+            );
             let errors = diagnostics.into_errors();
             quote!(#(#errors)* #input)
         }
@@ -157,7 +161,11 @@ fn expand_items(input: TokenStream, conditions: Conditions, mut diagnostics: Dia
     if let Some(at) = too_deep(input.clone(), MAX_NESTING) {
         diagnostics.error(
             at,
-            format!("brackets are nested more than {MAX_NESTING} deep here\nhelp: move what is inside into a function"),
+            format!(
+                "brackets are nested more than {MAX_NESTING} deep here\n\
+                 note: the compiler would run out of stack\n\
+                 help: move the inner code into a function"
+            ),
         );
         let errors = diagnostics.into_errors();
         return quote!(#input #(#errors)*);

@@ -67,7 +67,7 @@ fn item(mut raw: RawItem, diagnostics: &mut Diagnostics) -> Item {
             match raw.attributes.last() {
                 Some(last) if raw.rest.is_empty() => diagnostics.error(
                     last,
-                    "no item comes after this\nhelp: write the item that it belongs to, or remove it",
+                    "no item follows this attribute or doc comment\nhelp: write the item that it belongs to, or remove it",
                 ),
                 _ => diagnostics.leave_to_rustc(),
             }
@@ -142,9 +142,12 @@ fn take_markers(raw: &mut RawItem, diagnostics: &mut Diagnostics) -> Option<Mark
         let again = taken.as_ref().map(|first| &first.word);
         if let Some(first) = again {
             let rule = if *first == marker {
-                format!("`#[{marker}]` is given twice\nhelp: keep one, with all its keys")
+                format!("`#[{marker}]` is given twice\nhelp: keep one attribute, and put all options into it")
             } else {
-                "a function is either a `#[function]` or the `#[workflow]`\nhelp: keep one of the two".into()
+                "a function is either a `#[function]` or the `#[workflow]`\n\
+                 note: a `#[function]` does the work, and the `#[workflow]` decides the order of the calls\n\
+                 help: keep one of the two"
+                    .into()
             };
             diagnostics.error(&marker, rule);
         }
@@ -174,7 +177,7 @@ fn arguments(marker: &Ident, content: TokenStream, diagnostics: &mut Diagnostics
             let wrong: TokenStream = wrong.iter().cloned().collect();
             diagnostics.error(
                 &wrong,
-                format!("the keys of `#[{marker}]` are in parentheses\nhelp: write `#[{example}]`"),
+                format!("the options of `#[{marker}]` go in parentheses\nhelp: write `#[{example}]`"),
             );
             TokenStream::new()
         }
@@ -290,11 +293,24 @@ pub(crate) fn example_of(provider: Provider) -> String {
 fn cloud_value(value: &Expr, diagnostics: &mut Diagnostics) -> (Option<(Provider, LitStr)>, bool) {
     let Some((constructor, region)) = constructor(value) else {
         let forms = cloud_forms();
-        diagnostics.error(value, format!("a cloud is declared with a provider and its region\n{forms}"));
+        diagnostics.error(
+            value,
+            format!(
+                "a cloud is declared with a provider and its region\n\
+                 note: jointlambda reads both at compile time\n{forms}"
+            ),
+        );
         return (None, false);
     };
     let Some(provider) = Provider::named(&constructor.to_string()) else {
-        diagnostics.error(&constructor, format!("unknown provider `{constructor}`\n{}", cloud_forms()));
+        diagnostics.error(
+            &constructor,
+            format!(
+                "unknown provider `{constructor}`\n\
+                 note: `aliyun` is Alibaba Cloud, and `server` is your own workers with PostgreSQL\n{}",
+                cloud_forms()
+            ),
+        );
         return (None, true);
     };
     match region.as_slice() {
@@ -303,7 +319,8 @@ fn cloud_value(value: &Expr, diagnostics: &mut Diagnostics) -> (Option<(Provider
             diagnostics.error(
                 *region,
                 format!(
-                    "a region is a string literal: the definition is made at compile time\n{}",
+                    "a region must be a string literal\n\
+                     note: jointlambda reads the region at compile time, and a macro cannot read a constant or a variable\n{}",
                     cloud_forms()
                 ),
             );
@@ -312,7 +329,13 @@ fn cloud_value(value: &Expr, diagnostics: &mut Diagnostics) -> (Option<(Provider
         _ => {
             let forms = cloud_forms();
             let what = provider.row().region_word;
-            diagnostics.error(value, format!("`Cloud::{constructor}` takes one {what}\n{forms}"));
+            diagnostics.error(
+                value,
+                format!(
+                    "`Cloud::{constructor}` takes one {what}\n\
+                     note: all else, such as the URL of a database, belongs in jointlambda.toml\n{forms}"
+                ),
+            );
             (None, true)
         }
     }

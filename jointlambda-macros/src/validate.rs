@@ -118,7 +118,7 @@ fn distinct_functions(source: &Source, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             name,
             format!(
-                "two functions are named `{name}`\nhelp: {fix}: the name says which function a cloud runs"
+                "two functions are named `{name}`\nhelp: {fix}: a cloud finds the function to run by its name"
             ),
         );
     }
@@ -137,7 +137,9 @@ fn free_type_name(source: &Source, diagnostics: &mut Diagnostics) {
             diagnostics.error(
                 taken,
                 format!(
-                    "the type `{generated}` is generated for the workflow `{}`\nhelp: rename this type or the workflow",
+                    "the type `{generated}` is generated for the workflow `{}`\n\
+                     note: the type has the name of the workflow in CamelCase\n\
+                     help: rename this type or the workflow",
                     item.sig.ident
                 ),
             );
@@ -155,7 +157,7 @@ fn free_words(source: &Source, diagnostics: &mut Diagnostics) {
     for name in ours.chain(others).filter(|name| is_word(&name.to_string())) {
         diagnostics.error(
             name,
-            format!("`{name}` is a word of the language: a call of it would mean jointlambda's\nhelp: give this function another name"),
+            format!("inside a workflow, `{name}` always means jointlambda's own function\nhelp: give this function another name"),
         );
     }
     for other in source.others() {
@@ -164,7 +166,9 @@ fn free_words(source: &Source, diagnostics: &mut Diagnostics) {
         {
             diagnostics.error(
                 name,
-                format!("in a workflow `{name}!` means the standard macro\nhelp: give this one another name"),
+                format!("in a workflow `{name}!` means the standard macro\n\
+                    note: jointlambda looks for calls inside this macro, so it must know what the macro does\n\
+                    help: give your macro another name"),
             );
         }
     }
@@ -193,8 +197,9 @@ fn unconditional(source: &Source, diagnostics: &mut Diagnostics) {
     for cfg in clouds.chain(functions) {
         diagnostics.error(
             cfg,
-            "clouds and functions cannot be conditional: all binaries of a workflow share one definition\n\
-             help: remove it, or put the `#[cfg]` inside of the function's body",
+            "clouds and functions cannot be conditional\n\
+             note: all binaries of a workflow must have the same clouds and functions\n\
+             help: remove the `#[cfg]`, or put it inside the function's body",
         );
     }
 }
@@ -214,7 +219,8 @@ fn regions(source: &Source, diagnostics: &mut Diagnostics) {
             diagnostics.error(
                 region,
                 format!(
-                    "`{name}` and `{other}` are in different partitions of {}, which no account is in together\n\
+                    "`{name}` and `{other}` are in different partitions of {}\n\
+                     note: a partition is a separate group of regions, such as those in China, and an account belongs to only one partition\n\
                      help: use regions of one partition",
                     provider.name()
                 ),
@@ -229,8 +235,8 @@ fn regions(source: &Source, diagnostics: &mut Diagnostics) {
 fn no_region(provider: Provider, name: &str) -> Option<String> {
     let row = provider.row();
     let (word, whose) = match row.regions {
-        [] => (row.region_word, "a name of your own"),
-        _ => (row.region_word, "the provider's name for it"),
+        [] => (row.region_word, "a name of your own (the URL of the database belongs in jointlambda.toml)"),
+        _ => (row.region_word, "the provider's name for the region, without an availability zone"),
     };
     let fix = format!("write {whose}, as in `\"{}\"`", row.region);
     if name.trim().is_empty() {
@@ -279,7 +285,7 @@ fn bounds(source: &Source, diagnostics: &mut Diagnostics) {
             if let Some((0, span)) = bound {
                 diagnostics.error(
                     span,
-                    format!("`{key}` is 0, so that nothing could run\nhelp: write more than that, or remove the key"),
+                    format!("`{key}` is 0, so that nothing could run\nhelp: write at least 1, or remove the option"),
                 );
             }
         }
@@ -301,7 +307,7 @@ fn version(source: &Source, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             version.span,
             format!(
-                "`version` {wrong}\nhelp: write a short text, as in `version = \"2\"`, or remove the key"
+                "`version` {wrong}\nhelp: write a short text, as in `version = \"2\"`, or remove the option"
             ),
         );
     }

@@ -27,12 +27,16 @@ pub(super) fn read(entry: &Entry, diagnostics: &mut Diagnostics) -> Option<Limit
     while let Some(Expr::MethodCall(ExprMethodCall { receiver, method, args, .. })) = rest {
         let mistake = if !METHODS.iter().any(|name| method == name) {
             format!(
-                "a function's `limit` has no method `{method}`\nhelp: write `of`, `cost`, `lane` or `priority`; the numbers of the limit belong into its constant"
+                "a function's `limit` has no method `{method}`\n\
+                 note: the attribute says only what one call needs\n\
+                 help: write `of`, `cost`, `lane` or `priority`; the numbers of the limit, such as `.at_once(…)`, belong in its `Limit` constant"
             )
         } else if args.len() != 1 {
             format!("`{method}` takes one argument\nhelp: write `{EXAMPLE}`, or `limit = MODEL.cost(tokens)`")
         } else if methods.iter().any(|(other, _)| *other == method) {
-            format!("`{method}` is given twice\nhelp: keep one; `format!` makes one key of several values")
+            format!(
+                "`{method}` is given twice\nhelp: keep one; to combine several values into one limit key, use `format!`"
+            )
         } else {
             methods.insert(0, (method, args[0].clone()));
             rest = Some(*receiver);

@@ -17,7 +17,11 @@ pub(crate) fn check_replacing(keys: &TokenStream, diagnostics: &mut Diagnostics)
             let options = suggest::all_of(REPLACING);
             diagnostics.error(
                 key,
-                format!("a `use` cannot give a function `{key}`\nhelp: write it where the function is declared; the keys here are {options}"),
+                format!(
+                    "a `use` cannot give a function `{key}`\n\
+                     note: only the author of a function knows whether such an option is safe\n\
+                     help: write the option where the function is declared; the options here are {options}"
+                ),
             );
         }
     }

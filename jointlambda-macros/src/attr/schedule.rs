@@ -44,7 +44,7 @@ impl Schedule {
 
 pub(super) fn read(entry: &Entry, diagnostics: &mut Diagnostics) -> Option<Schedule> {
     let Shape::List(list) = &entry.shape else {
-        entry.wrong("its keys in parentheses", EXAMPLE, diagnostics);
+        entry.wrong("its options in parentheses", EXAMPLE, diagnostics);
         return None;
     };
     let (before, mut times, mut zone, mut overlap, mut catch_up) =

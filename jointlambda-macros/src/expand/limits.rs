@@ -23,7 +23,7 @@ pub(super) fn expand(model: &Model) -> Option<TokenStream> {
     let limited: Vec<_> = limited.collect();
 
     let constants = limited.iter().map(|(_, constant, _)| constant);
-    let why = "two limits of the workflow have one name and different numbers: use one constant, or rename one limit";
+    let why = "two limits of the workflow have one name and different numbers, but constants with the same name are one limit: use one constant, or rename one limit";
     let span = limited.last()?.1.span();
     let agree = (limited.len() > 1).then(|| quote_spanned!(span=> const _: () = ::core::assert!(__private::limits_agree([#(#constants),*]), #why);));
     let each = limited.iter().map(|(at, constant, claim)| {

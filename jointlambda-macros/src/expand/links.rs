@@ -92,7 +92,7 @@ pub(super) fn expand(model: &Model, lowered: &Lowered) -> TokenStream {
     })
 }
 
-const NO_CONTEXT: &str = "this workflow would lose the context of the run that starts it: write `context` in its `#[workflow(…)]`, too";
+const NO_CONTEXT: &str = "this workflow would lose the context of the run that starts it: add `context` to the `#[workflow(…)]` of the workflow that is started";
 
 fn cleanup(Model { workflow, .. }: &Model, lowered: &Lowered) -> Option<TokenStream> {
     let (cleanup, has_compensations) = (workflow.cleanup.as_ref()?, lowered.has_compensations);

@@ -33,7 +33,9 @@ pub(super) fn check(
     for ident in by_macros.iter().filter(|ident| told.insert(ident.to_string())) {
         diagnostics.error(
             ident,
-            format!("`{ident}` seems to be declared by a macro, and code after a call would not see it\nhelp: declare it with `let`, or change it by an assignment, and have the macro give the value"),
+            format!("`{ident}` seems to be declared by a macro, and code after a call would not see it\n\
+                note: jointlambda cannot see a variable that your macro declares, and so does not store it\n\
+                help: let your macro return the value, and declare the variable with `let` or change it by an assignment"),
         );
     }
     Items { callees, refuses_others: true, diagnostics }.visit_block(body);
@@ -60,7 +62,9 @@ fn message(ident: &Ident, what: &str) -> String {
         _ => "of this workflow",
     };
     format!(
-        "{what} hides the function `{name}` {whose}, which is called by that name\nhelp: give one of the two another name"
+        "{what} hides the function `{name}` {whose}, which is called by that name\n\
+         note: plain Rust would call your local item or variable, but a deployed workflow would call the function\n\
+         help: rename one of the two"
     )
 }
 
@@ -95,7 +99,9 @@ impl Items<'_> {
                 if !of_a_type && self.refuses_others {
                     self.diagnostics.error(
                         glob,
-                        "what `*` brings into the workflow function may hide a function that it calls\nhelp: name what is used, or write the `use` outside of the function",
+                        "a glob import in the workflow function may hide a function that the workflow calls\n\
+                         note: jointlambda cannot see which names a `use …::*` imports\n\
+                         help: import each name explicitly, or move the `use` out of the workflow function",
                     );
                 }
             }
@@ -115,7 +121,9 @@ impl<'ast> Visit<'ast> for Items<'_> {
                 if let Some(ident) = item.ident.as_ref().filter(|ident| evaluates(&unraw(ident), 0)) {
                     self.diagnostics.error(
                         ident,
-                        format!("`{ident}!` means the standard macro\nhelp: give this one another name"),
+                        format!("`{ident}!` means the standard macro\n\
+                            note: jointlambda looks for calls inside this macro, so it must know what the macro does\n\
+                            help: give your macro another name"),
                     );
                 }
             }

@@ -310,6 +310,7 @@ impl Resolver<'_> {
                 });
                 format!(
                     "several `impl`s have `{name}`, and a workflow finds a method by its name\n\
+                     note: jointlambda cannot see the type of the receiver, so it cannot choose the method to inline\n\
                      help: name the type of the receiver: {}",
                     suggest::one_of(calls)
                 )

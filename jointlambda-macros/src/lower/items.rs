@@ -119,7 +119,9 @@ impl Blocks<'_> {
         if matches!(item, Item::Macro(_)) {
             return self.diagnostics.error(
                 item,
-                "a macro that is declared between calls is not seen after them\nhelp: declare it outside of the workflow function",
+                "a macro that is declared between calls is not seen after them\n\
+                 note: jointlambda splits the workflow function at each call, so the code after a call is outside the scope of your `macro_rules!`\n\
+                 help: declare your macro outside the workflow function",
             );
         }
         let mut names = Vec::new();
@@ -140,7 +142,7 @@ impl Blocks<'_> {
         if !are_known {
             return self.diagnostics.error(
                 item,
-                "what `*` brings into a block with calls would be seen outside of it, too\nhelp: name what is used, or write the `use` at the beginning of the function",
+                "a glob import in a block with calls would also be visible outside that block\nhelp: import each name explicitly, or move the `use` to the beginning of the workflow function",
             );
         }
         if let Item::Use(import) = item {
@@ -151,7 +153,9 @@ impl Blocks<'_> {
             if self.written.get(&word) > inside.get(&word) {
                 self.diagnostics.error(
                     name,
-                    format!("`{name}` is declared in a block with calls, and written outside of the block, too: it would mean the same in both\nhelp: give it another name, or declare it at the beginning of the function"),
+                    format!("`{name}` is declared in a block with calls, and the name is also used outside that block\n\
+                        note: the items of a block with calls become visible in the whole workflow function, so the other code would get this `{name}`\n\
+                        help: rename the item, or declare it at the beginning of the workflow function"),
                 );
                 // Report a name once, even if several items have it.
                 self.written.remove(&word);
@@ -176,7 +180,9 @@ impl Blocks<'_> {
         if !is_named {
             self.diagnostics.error(
                 of,
-                format!("methods of `{of}` would mean the same outside of this block, which has calls\nhelp: write the `use` at the beginning of the function, or outside of it"),
+                format!("the methods of `{of}` would also be in scope outside this block, which has calls\n\
+                    note: an import in a block with calls becomes visible in the whole workflow function, and could change which methods other code calls\n\
+                    help: move the `use` to the beginning of the workflow function, or out of that function"),
             );
         }
     }
@@ -191,7 +197,7 @@ impl Blocks<'_> {
         if !about.keys().any(|name| self.own.contains(name)) {
             self.diagnostics.error(
                 &item.self_ty,
-                "an `impl` in the workflow function is for what is declared there, too\nhelp: write it outside of the function",
+                "an `impl` in the workflow function must be for a type or a trait that is declared there too\nhelp: move the `impl` out of the workflow function",
             );
         }
     }

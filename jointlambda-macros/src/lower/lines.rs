@@ -112,7 +112,8 @@ pub(super) fn check(model: &Model, lowered: &Lowered, diagnostics: &mut Diagnost
             &model.functions[function].ident,
             format!(
                 "{names} are `pure` and run as one, which may take {takes_s} s, and jointlambda limits a function on {service} (`{}`) to {limit_s} s\n\
-                 help: mark one `isolate`, or write shorter timeouts",
+                 note: consecutive calls of `pure` functions share one execution, so their timeouts add up\n\
+                 help: add the option `isolate` to one of the functions, so that it runs separately; or write shorter timeouts",
                 cloud.ident
             ),
         );

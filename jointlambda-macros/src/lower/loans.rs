@@ -65,16 +65,19 @@ pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
         let message = if !can_lend(lowered, var, region) {
             format!(
                 "a branch cannot change `{name}`, which other branches use, too: each branch runs on its own\n\
+                 note: branches may run in different processes, so they share no memory\n\
                  help: return the value from the branch, and combine after the join; give each branch a topic of its own"
             )
         } else if branches.iter().any(is_lost) {
             format!(
                 "a branch changes `{name}`, and the code after it would not see that: the branch may be stopped, as in a race or with `fail_fast`, or is `move`\n\
+                 note: a branch that is stopped early loses its changes, and a `move` branch changes only a copy\n\
                  help: remove `move` if it has one; otherwise change `{name}` outside of the branch, and for a message write `.next()` as an arm of `select!`"
             )
         } else if branches.iter().any(is_read_after_catch) {
             format!(
                 "a branch changes `{name}`, and the code after the `catch` would not see that if a branch fails\n\
+                 note: if one branch fails, the changes of all branches are lost\n\
                  help: put a `catch` inside each branch, and not around them; or declare `{name}` inside the `catch`, and return it"
             )
         } else {

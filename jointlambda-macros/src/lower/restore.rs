@@ -37,7 +37,9 @@ pub(super) fn check(lowered: &Lowered, diagnostics: &mut Diagnostics) {
     if let Some(Var { ident, user: Some(user), .. }) = lost {
         diagnostics.error(
             ident,
-            format!("a macro may look at the name `{user}`, which something else has there, too\nhelp: give this variable another name"),
+            format!("a macro may depend on the name `{user}`, which something else has there too\n\
+                note: jointlambda renames a variable that shadows another, and your macro would see the new name\n\
+                help: give this variable another name"),
         );
     }
 }

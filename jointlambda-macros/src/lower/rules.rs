@@ -136,7 +136,9 @@ impl Checker<'_> {
             if attr.path().is_ident("cfg") || attr.path().is_ident("cfg_attr") {
                 self.error(
                     attr,
-                    "the body of a workflow is the same in every build\nhelp: put `#[cfg]` inside a `#[function]`, or choose at run time with `if`",
+                    "the body of a workflow must be the same in every build\n\
+                     note: all binaries of a workflow must have the same version\n\
+                     help: put `#[cfg]` inside a `#[function]`, or choose at run time with `if`",
                 );
             }
         }
@@ -167,11 +169,11 @@ impl VisitMut for Checker<'_> {
             Expr::Async(block) => self.async_block(block),
             Expr::Path(_) if self.async_closure(expr).is_some() => self.error(
                 expr,
-                "an `async` closure is inlined where it is called, so it is no value\nhelp: call it and `.await` it here, or give it to another subroutine",
+                "an `async` closure is inlined where it is called, so it cannot be stored or returned\nhelp: call it and `.await` it here, or give it to another subroutine",
             ),
             Expr::MethodCall(_) if let Some((call, _)) = topics::sent(expr) && topics::declared(self.model, &call.receiver).is_some() => {
                 let at = call.method.clone();
-                self.error(&at, "the message is not sent unless this is awaited in place\nhelp: write `.await` after it, in the workflow function or a subroutine");
+                self.error(&at, "the message is not sent unless this is awaited directly\nhelp: write `.await` after it, in the workflow function or a subroutine");
             }
             Expr::Closure(closure) => self.closure(closure),
             Expr::Call(call) => match is_join(call) {
@@ -217,20 +219,28 @@ impl VisitMut for Checker<'_> {
     fn visit_item_mut(&mut self, _: &mut Item) {}
 }
 
-const BLOCK: &str = "an `async` block that is not awaited in place";
+const BLOCK: &str = "an `async` block that is not awaited directly";
 
 fn no_calls_in(place: &str) -> String {
     let help = match place {
-        BLOCK => "move the block to where it is awaited, as `async { … }.await`, or into `join!` or `catch`",
-        "a match guard" => {
-            "make the call in the arm, in an `if` or a nested `match`, so that it is made only when it is now"
+        BLOCK => {
+            "note: the block may never run\n\
+             help: move the block to where it is awaited, as `async { … }.await`, or into `join!` or `catch`"
         }
-        "a `select!` condition" | "an `unsafe` block" | "a `const` block" => "call before it, in a `let`",
+        "a match guard" => {
+            "note: Rust may evaluate a guard never, once or several times\n\
+             help: make the call inside the arm, in an `if` or a nested `match`, so that it is made in the same cases as now"
+        }
+        "a `select!` condition" | "an `unsafe` block" | "a `const` block" => {
+            "note: the code after a call may run in another process, and jointlambda cannot split the workflow function here\n\
+             help: make the call earlier, in a `let`"
+        }
         _ => {
-            "write a `for`, `match` or `if` in the place of the closure, so that the call is made as often as it is now; for one branch per element use `fan_out(list, async |item| …)`"
+            "note: jointlambda cannot know when a closure runs, or how often\n\
+             help: replace the closure with a `for`, a `match` or an `if`, so that the call is made as often as now; for one branch per element use `fan_out(list, async |item| …)`"
         }
     };
-    format!("functions cannot be called in {place}\nhelp: {help}")
+    format!("functions cannot be called in {place}\n{help}")
 }
 
 impl Checker<'_> {
@@ -284,7 +294,8 @@ impl Checker<'_> {
                 &call.func,
                 format!(
                     "the call of `{name}` is not awaited\n\
-                 help: move the call to where its future is awaited: `{name}(…).await`, or inside `join!`, `select!` or `fan_out`"
+                     note: a call that nothing awaits would never run, and a workflow cannot store a future\n\
+                     help: move the call to where its future is awaited: `{name}(…).await`, or inside `join!`, `select!` or `fan_out`"
                 ),
             );
         } else if self.callee(&call.func).is_some() {
@@ -309,10 +320,12 @@ impl Checker<'_> {
             return;
         } else if children::workflow_of(call).is_some() && self.model.imports_child {
             self.holds_future = true;
-            self.error(&call.func, "the child run is not awaited\nhelp: write `child::<…>(input).await`; to start it without waiting, `child::<…>(input).detach(key).await`");
+            self.error(&call.func, "the child run is not awaited\n\
+                note: the child run would never start\n\
+                help: write `child::<…>(input).await`; to start it without waiting, `child::<…>(input).detach(key).await`");
         } else if super::compensations::cleanup_of(call).is_some() && self.model.workflow.cleanup.is_some() {
             self.holds_future = true;
-            self.error(&call.func, "the compensation is not added unless this is awaited in place\nhelp: write `add_compensation::<…>(…).await`");
+            self.error(&call.func, "the compensation is not added unless this is awaited directly\nhelp: write `add_compensation::<…>(…).await`");
         } else if let Some(word) = is_sleep(&call.func) {
             let name = word.name();
             self.holds_future = true;

@@ -67,6 +67,7 @@ impl Sizes<'_> {
         if self.open.contains(&subroutine) {
             let message = format!(
                 "`{}` would call itself, and a subroutine is inlined\n\
+                 note: inlining a recursive subroutine would never end\n\
                  help: make it a `#[workflow(child)]`, which can start itself; or write a loop, and keep what is left to do in a `Vec`",
                 self.subroutines[subroutine].name
             );

@@ -167,7 +167,7 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                     && self.cursors.contains(cursor) =>
             {
                 return self.diagnostics.error(call, format!(
-                    "the reply is not given unless this is awaited in place\nhelp: write `{cursor}.reply(…).await`"
+                    "the reply is not sent unless this is awaited directly\nhelp: write `{cursor}.reply(…).await`"
                 ));
             }
             Expr::MethodCall(call) => {
@@ -175,9 +175,14 @@ impl<'ast> Visit<'ast> for Finder<'_> {
                     .and_then(|(cursor, _)| path_ident(cursor))
                     .filter(|name| self.cursors.contains(name))
                 {
-                    return self.diagnostics.error(call, format!(
-                        "the next message is not awaited in place\nhelp: write `{cursor}.next().await`, or `{cursor}.next()` as an arm of `select!`"
-                    ));
+                    return self.diagnostics.error(
+                        call,
+                        format!(
+                            "the next message is not awaited directly\n\
+                             note: a future cannot be stored\n\
+                             help: write `{cursor}.next().await`, or `{cursor}.next()` as an arm of `select!`"
+                        ),
+                    );
                 }
             }
             _ => {}

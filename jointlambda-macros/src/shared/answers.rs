@@ -251,7 +251,11 @@ impl Answers<'_> {
                 let options = crate::suggest::one_of(source.clouds().map(|cloud| &cloud.ident));
                 diagnostics.error(
                     &item.marker,
-                    format!("imported clouds have no order, so `home` says which has the run rows\nhelp: write `#[workflow(home = …)]` with {options}"),
+                    format!(
+                        "with imported clouds, `home` must say which cloud stores the runs\n\
+                         note: the home is the first cloud by default, but rustfmt reorders imports\n\
+                         help: write `#[workflow(home = …)]` with {options}"
+                    ),
                 );
             }
         }
@@ -266,8 +270,9 @@ impl Answers<'_> {
 }
 
 const NO_FUNCTION: &str = "is no shared `#[function]`\n\
-    help: write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that stands beside a workflow";
-const NO_CLOUD: &str = "is no shared cloud, and the definition is made at compile time\n\
+    help: write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that is in the module of another workflow";
+const NO_CLOUD: &str = "is no shared cloud\n\
+    note: jointlambda reads the clouds at compile time, and a macro cannot read a plain constant of another module\n\
     help: declare it in a `#[workflow_mod]` module without a workflow, or write `Cloud::aws(\"…\")` here";
 
 /// Gives all tokens one span.

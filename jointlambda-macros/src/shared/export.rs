@@ -115,6 +115,7 @@ fn exported(
     let unique = format_ident!("__shared_{}", id.to_string());
     let misused = format!(
         "`{name}!` is the hidden macro of the shared function `{name}` here\n\
+         note: jointlambda declares a macro with the name of each shared function, which hides a macro from a glob import\n\
          help: call the macro that you mean by its path, or give the function another name"
     );
     let other_calls = quote!(($($other:tt)*) => { ::core::compile_error! { #misused } };);

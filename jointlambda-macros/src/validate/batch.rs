@@ -32,7 +32,11 @@ fn size(batch: &BatchArgs, diagnostics: &mut Diagnostics) {
     if let Some(size) = batch.size.filter(|size| !(2..=MAX_SIZE).contains(&size.value)) {
         diagnostics.error(
             size.span,
-            format!("a batch has 2 to {MAX_SIZE} members\nhelp: write `size = 2` to `size = {MAX_SIZE}`"),
+            format!(
+                "a batch holds 2 to {MAX_SIZE} calls\n\
+                 note: the whole batch must fit into one database row\n\
+                 help: write `size = 2` to `size = {MAX_SIZE}`"
+            ),
         );
     }
 }
@@ -43,7 +47,9 @@ fn wait(batch: &BatchArgs, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             wait.span,
             format!(
-                "a batch gathers for 1 ms to {longest_s} s\nhelp: write `wait = \"1ms\"` to `wait = \"{longest_s}s\"`"
+                "a batch collects calls for 1 ms to {longest_s} s\n\
+                 note: while a batch collects calls, an instance of the function waits, and is billed\n\
+                 help: write `wait = \"1ms\"` to `wait = \"{longest_s}s\"`"
             ),
         );
     }
@@ -61,7 +67,7 @@ fn room_for_the_wait(args: &FunctionArgs, batch: &BatchArgs, source: &Source, di
             diagnostics.error(
                 wait.span,
                 format!(
-                    "jointlambda limits a function on {} to {} s, and the wait of a batch comes before its timeout\n\
+                    "jointlambda limits a function on {} to {} s, and the `wait` of a batch and its `timeout` must fit into that time together\n\
                      help: write at most `timeout = \"{}s\"` with this wait",
                     site.place(),
                     site.provider.limits.timeout_s,
@@ -76,8 +82,8 @@ fn no_retry(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     if let Some(word) = &args.retry.word {
         diagnostics.error(
             word,
-            "a batch is not tried again as a whole: an `Err` is the outcome of one member\n\
-             help: remove `retry`, and try the member again inside the function, or in the workflow with a loop",
+            "a batch is not retried as a whole: an `Err` is the result of one call\n\
+             help: remove `retry`, and retry the item inside the function, or with a loop in the workflow",
         );
     }
 }
@@ -86,14 +92,14 @@ fn no_dedupe(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     if let Some(dedupe) = args.dedupe_before {
         diagnostics.error(
             dedupe.span,
-            "a batch always checks first which of its members are done\nhelp: remove `dedupe`",
+            "a batch already skips the calls that have a saved result\nhelp: remove `dedupe`",
         );
     }
 }
 
 fn takes_a_vec(item: &FnItem, batch: &BatchArgs, diagnostics: &mut Diagnostics) {
     let rule = format!(
-        "a function with `batch` has one parameter, a `Vec` of what its calls give it\n\
+        "a function with `batch` has one parameter, a `Vec` with one item from each call\n\
          help: write `async fn {}(items: Vec<T>) -> Vec<U>`, and call it with one `T`",
         item.sig.ident
     );
@@ -111,8 +117,8 @@ fn takes_a_vec(item: &FnItem, batch: &BatchArgs, diagnostics: &mut Diagnostics) 
 
 fn returns_a_vec(item: &FnItem, diagnostics: &mut Diagnostics) {
     let rule = format!(
-        "a function with `batch` returns a `Vec` with one value for each that it was given\n\
-         help: write `async fn {}(items: Vec<T>) -> Vec<U>`; where a member can fail, `U` is a `Result`",
+        "a function with `batch` returns a `Vec` with one value for each item\n\
+         help: write `async fn {}(items: Vec<T>) -> Vec<U>`; if a single call can fail, make `U` a `Result`",
         item.sig.ident
     );
     match &item.sig.output {

@@ -24,6 +24,7 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
                 ident,
                 format!(
                     "only the workflow function waits for signals, and `{name}` runs on its own\n\
+                     note: a `#[function]` that waited would keep a process running, and billed\n\
                      help: call `{ident}` in the workflow function, and give `{name}` the ticket"
                 ),
             );
@@ -49,7 +50,9 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
             diagnostics.error(
                 &ident,
                 format!(
-                    "`{name}` is {what}, and would run in place here, as a part of `{own}`\nhelp: {instead}"
+                    "`{name}` is {what}, and would run here as plain Rust, inside `{own}`\n\
+                     note: it would run in the caller's process, perhaps on the wrong cloud, and its progress and result would not be saved\n\
+                     help: {instead}"
                 ),
             );
         }

@@ -10,6 +10,7 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
             diagnostics.error(
                 function,
                 "`key` derives the run key from the workflow's parameters, and it has none\n\
+                 note: without an input, all events would get the same run key\n\
                  help: take the event as a parameter, such as `upload: jointlambda::Object`",
             );
         }

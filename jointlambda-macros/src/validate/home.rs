@@ -24,7 +24,8 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
             diagnostics.error(
                 &name,
                 format!(
-                    "only a function with the key `home` has this variable, and `{function}` lacks the key\n\
+                    "only a function with the option `home` has this variable, and `{function}` lacks the option\n\
+                     note: `on` does not bind the variable, even if it names the home cloud\n\
                      help: write `#[function(home)]`, without `on` and `failover`"
                 ),
             );
@@ -89,6 +90,7 @@ fn no_other_cloud(item: &FnItem, args: &FunctionArgs, diagnostics: &mut Diagnost
             cloud,
             format!(
                 "`{}` has `home`, so it runs only on the workflow's home, and cannot have `{key}`\n\
+                 note: no other cloud may open a `Resident`\n\
                  help: remove `{key}`; `#[workflow(home = …)]` chooses that cloud",
                 item.sig.ident
             ),
@@ -98,11 +100,16 @@ fn no_other_cloud(item: &FnItem, args: &FunctionArgs, diagnostics: &mut Diagnost
 
 fn compatible_keys(word: &Ident, args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     let refusal = if args.pure.is_some() {
-        "`home` excludes `pure`: each execution makes other handles\nhelp: remove `pure`"
+        "`home` excludes `pure`: each execution creates different handles\n\
+         note: a `pure` function must return the same value each time\n\
+         help: remove `pure`"
     } else if args.batch.is_some() {
-        "`home` excludes `batch`: a resident belongs to one run, and a batch has the calls of many\nhelp: remove `batch`"
+        "`home` excludes `batch`: a resident belongs to one run, and a batch has the calls of many\n\
+         note: `purge` finds a resident by its run\n\
+         help: remove `batch`"
     } else if args.python.is_some() {
         "`home` excludes `python`: the Python process outlives the call, and serves functions without `home`\n\
+         note: the process could pass the content of a resident to those functions\n\
          help: remove `python`, and call Python in another function"
     } else {
         return;
@@ -114,7 +121,7 @@ fn free_name(item: &FnItem, diagnostics: &mut Diagnostics) {
     if let Some(name) = parameter(item) {
         diagnostics.error(
             &name,
-            "the key `home` binds the variable `home`, which would hide this parameter\nhelp: give the parameter another name",
+            "the option `home` binds the variable `home`, which would hide this parameter\nhelp: give the parameter another name",
         );
     }
 }

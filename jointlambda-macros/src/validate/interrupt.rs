@@ -11,12 +11,18 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
         if args.batch.is_some() {
             diagnostics.error(
                 interval.span,
-                "a batch has members of several runs, so no one of them can interrupt it\nhelp: remove `interrupt`",
+                "a batch serves the calls of several runs, so no single run can interrupt it\n\
+                 note: if one run no longer needs its result, the other runs still need theirs\n\
+                 help: remove `interrupt`",
             );
         } else if interval.value < LEAST_MS {
             diagnostics.error(
                 interval.span,
-                format!("`interrupt` reads a row this often, so it is at least {LEAST_MS} ms\nhelp: write `interrupt = \"2s\"`"),
+                format!(
+                    "`interrupt` must be at least {LEAST_MS} ms\n\
+                     note: the value is the time between two checks, and each check reads the database\n\
+                     help: write `interrupt = \"2s\"`"
+                ),
             );
         }
     }

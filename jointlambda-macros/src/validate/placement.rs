@@ -60,7 +60,7 @@ fn has_its_clouds(item: &FnItem, source: &Source, diagnostics: &mut Diagnostics)
         cloud,
         format!(
             "`{}` names the cloud `{cloud}`, which this module does not have\n\
-             help: `use` that cloud by its name, or place the function with `#[function(on = …, failover = […])]` above its `use`",
+             help: import that cloud without renaming it, or place the function with `#[function(on = …, failover = […])]` above its `use`",
             item.sig.ident
         ),
     );
@@ -72,7 +72,9 @@ fn known_timeout(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     if let (Choices::Any(_), Some(timeout)) = (&args.choices, args.constant("timeout")) {
         diagnostics.error(
             timeout,
-            "`on = any` chooses clouds by the timeout, before constants are known\nhelp: write `timeout = \"…\"`, or name the clouds in `on`",
+            "`on = any` chooses clouds by the timeout, before constants are known\n\
+             note: a macro cannot read the value of a constant\n\
+             help: write `timeout = \"…\"`, or name the clouds in `on`",
         );
     }
 }
@@ -177,7 +179,7 @@ fn some_choice(args: &FunctionArgs, source: &Source, diagnostics: &mut Diagnosti
     if let (Some(Some(why)), true) = (refusals.pop(), refusals.iter().all(Option::is_some)) {
         diagnostics.error(
             word,
-            format!("no cloud of the workflow can run the function: {why}\nhelp: ask for less, or declare another cloud"),
+            format!("no cloud of the workflow can run the function: {why}\nhelp: ask for fewer resources, or declare a cloud that offers them"),
         );
     }
 }
@@ -245,7 +247,7 @@ fn some_timeout(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     if let Some(timeout) = args.timeout_ms.filter(|timeout| timeout.value == 0) {
         diagnostics.error(
             timeout.span,
-            "a timeout of 0 ends every execution before it begins\nhelp: write at least `\"1s\"`, or remove the key for 60 s",
+            "a timeout of 0 ends every execution before it begins\nhelp: write at least `\"1s\"`, or remove the option to get the default of 60 s",
         );
     }
 }
@@ -329,7 +331,8 @@ fn cpu_with_memory(
 
 fn some_cpu(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     if let Some(cpu) = args.cpu_milli.filter(|cpu| cpu.value == 0) {
-        diagnostics.error(cpu.span, "`cpu` is 0\nhelp: remove the key to leave the choice to the provider");
+        diagnostics
+            .error(cpu.span, "`cpu` is 0\nhelp: remove the option to leave the choice to the provider");
     }
 }
 
@@ -343,7 +346,11 @@ fn gpu(args: &FunctionArgs, site: &Site<'_>, source: &Source, diagnostics: &mut 
     if let Some(failover) = site.failover {
         diagnostics.error(
             failover,
-            format!("{rule}\nhelp: remove `{failover}` from `failover`, or `gpu` from the function"),
+            format!(
+                "{rule}\n\
+                 note: a failover cloud must be able to run the function too\n\
+                 help: remove `{failover}` from `failover`, or `gpu` from the function"
+            ),
         );
         return;
     }
@@ -369,7 +376,7 @@ fn retry(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             attempts.span,
             format!(
-                "`attempts` counts all executions, and is bounded\nhelp: write 1 (no retry) to {MAX_ATTEMPTS}"
+                "`attempts` counts the first attempt too, and is bounded\nhelp: write 1 (no retry) to {MAX_ATTEMPTS}"
             ),
         );
     }
@@ -383,7 +390,7 @@ fn retry(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     if let Some(longest) = args.retry.longest_ms.filter(is_too_short) {
         diagnostics.error(
             longest.span,
-            "`longest` is shorter than the first wait\nhelp: write a shorter `backoff`, or remove `longest`",
+            "`longest`, the maximum wait, is shorter than `backoff`, the first wait\nhelp: write a shorter `backoff`, or remove `longest`",
         );
         return;
     }
@@ -401,7 +408,7 @@ fn at_most_once(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     };
     diagnostics.error(
         word,
-        format!("the function is to run at most once, and {other}\nhelp: keep one of the two; `catch` gives the failure of a call that ran once"),
+        format!("the function is to run at most once, and {other}\nhelp: keep one of the two; to handle a failure of the single attempt, wrap the call in `catch`"),
     );
 }
 
@@ -411,7 +418,7 @@ fn pure(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     let Some(word) = &args.pure else { return };
     let other = match (&args.at_most_once, args.dedupe_before, &args.batch) {
         (Some(_), _, _) => "`at_most_once` forbids them",
-        (None, Some(_), _) => "`dedupe = before` avoids them",
+        (None, Some(_), _) => "`dedupe = before` avoids them, by checking for a saved result first",
         (None, None, Some(_)) => "`batch` executes the calls of many runs together",
         (None, None, None) => return,
     };
@@ -429,7 +436,11 @@ fn limit(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
     };
     diagnostics.error(
         &limit.word,
-        format!("`limit` gives each call a permit of its own, but {other}\nhelp: keep one of the two"),
+        format!(
+            "`limit` gives each call a permit of its own, but {other}\n\
+             note: calls that start together cannot wait for their permits separately\n\
+             help: keep one of the two"
+        ),
     );
 }
 
@@ -443,7 +454,9 @@ fn python(args: &FunctionArgs, source: &Source, diagnostics: &mut Diagnostics) {
             && other.tokens.clone().into_iter().any(is_const)
         {
             let why = "is a `const`, so each call would start Python again";
-            diagnostics.error(ident, format!("`{name}` {why}\nhelp: write `static {name}`"));
+            diagnostics.error(ident, format!("`{name}` {why}\n\
+                note: a `Python` value keeps its processes between calls, but Rust creates a `const` again at each use\n\
+                help: write `static {name}`"));
         }
     }
 }
@@ -462,7 +475,7 @@ fn attempt_fits(args: &FunctionArgs, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             each.span,
             format!(
-                "no attempt takes longer than the `timeout` of the function, which is {timeout}\n\
+                "`per_attempt`, the time limit of one attempt, is longer than the function's `timeout`, which is {timeout}\n\
                  help: write at most `per_attempt = \"{timeout}\"`, or a longer `timeout`"
             ),
         );

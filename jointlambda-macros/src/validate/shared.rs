@@ -44,7 +44,11 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
         if is_standard_macro(name) {
             diagnostics.error(
                 name,
-                format!("a shared function is also a macro, and would hide `{name}!`\nhelp: give this function another name"),
+                format!(
+                    "a shared function is also a macro, and would hide `{name}!`\n\
+                     note: jointlambda declares a hidden macro with the name of each shared function\n\
+                     help: give this function another name"
+                ),
             );
         }
     }

@@ -99,7 +99,9 @@ fn no_receiver(item: &FnItem, diagnostics: &mut Diagnostics) {
         diagnostics.error(
             receiver,
             format!(
-                "{} cannot take `self`: there is no object between clouds\nhelp: take the value as a parameter, `state: State`",
+                "{} cannot take `self`: there is no object between clouds\n\
+                 note: the function may run in another process, where your object does not exist\n\
+                 help: take the value as a parameter, `state: State`",
                 item.role_name()
             ),
         );
@@ -175,7 +177,11 @@ impl<'ast> Visit<'ast> for Travelling<'_> {
             ),
 
             ("take", None) => {
-                format!("{role} can borrow only a whole argument, while it runs\nhelp: write `{owned}` here")
+                format!(
+                    "{role} can borrow only a whole argument, while it runs\n\
+                     note: an argument is serialised, so a parameter can be a reference, but cannot contain one\n\
+                     help: write `{owned}` here"
+                )
             }
 
             _ => {

@@ -18,11 +18,15 @@ pub(super) fn validate(source: &Source, diagnostics: &mut Diagnostics) {
             sites(args, source).iter().find(|site| !matches!(site.provider.storage, Storage::Database))
         {
             let place = site.place();
-            diagnostics.error(word, format!("`transaction` commits in PostgreSQL, and the function is on {place}\nhelp: put it on a `Cloud::server(…)`"));
+            diagnostics.error(word, format!("`transaction` commits in PostgreSQL, and the function is on {place}\n\
+                note: the call's result would be saved in that cloud's database, so it could not share a transaction with your SQL\n\
+                help: put it on a `Cloud::server(…)`"));
         }
         let body = syn::parse2::<Block>(item.body.to_token_stream());
         if body.is_ok_and(|body| !body.stmts.last().is_some_and(is_transaction)) {
-            diagnostics.error(word, "the SQL commits with the outcome, so nothing may follow it\nhelp: end the function with `transaction(pool, async |tx| { … }).await`");
+            diagnostics.error(word, "the SQL commits with the function's result, so no code may follow `transaction(…)`\n\
+                note: the SQL commits only when the function has returned, so later code would not see the changes\n\
+                help: end the function with `transaction(pool, async |tx| { … }).await`, and move later code into the closure or into the next function");
         }
     }
 }

@@ -52,7 +52,8 @@ impl Callable {
             diagnostics.error(
                 pat,
                 "a closure is inlined where its name is called, so nothing else in the subroutine can have that name\n\
-                 help: give this parameter a name of its own",
+                 note: this parameter is a closure, and the subroutine uses its name for something else too\n\
+                 help: rename the parameter",
             );
         }
         let inputs = call
@@ -84,7 +85,9 @@ impl Callable {
             other => {
                 return diagnostics.error(
                     &other,
-                    "a closure for a subroutine is written in place, because it is inlined\nhelp: write `|…| …` or `async |…| …` here",
+                    "a closure for a subroutine must stand directly in the call\n\
+                     note: the closure is inlined, so jointlambda must see its body\n\
+                     help: write `|…| …` or `async |…| …` here",
                 );
             }
         };

@@ -227,7 +227,8 @@ fn check_output(sig: &Signature, diagnostics: &mut Diagnostics) {
             &returned,
             format!(
                 "`{name}` makes calls or waits, so it is a subroutine, and returns a concrete, owned type\n\
-                 help: return that, such as `String` for `&str`"
+                 note: a subroutine is inlined, and its result may have to be stored\n\
+                 help: return `String` instead of `&str`, and a named type instead of `impl Trait`"
             ),
         );
     }
@@ -264,7 +265,14 @@ fn check_named_types(declared: &Declared, at: &Ident, given: &Arguments, diagnos
         }
         _ => return,
     };
-    diagnostics.error(at, format!("`{name}` is inlined and names its type `{missing}`, so a call has to say which type that is\nhelp: write `{call}`"));
+    diagnostics.error(
+        at,
+        format!(
+            "`{name}` is inlined and names its type `{missing}`, so a call has to say which type that is\n\
+             note: the body of the subroutine uses this type parameter, and jointlambda cannot infer types\n\
+             help: write `{call}`"
+        ),
+    );
 }
 
 /// Refuses a method in generic code that would mean another one for a concrete type.
@@ -281,8 +289,9 @@ fn check_methods(model: &Model, tokens: TokenStream, diagnostics: &mut Diagnosti
                     diagnostics.error(
                         name,
                         format!(
-                            "`{name}` is both a method of `{of}` and a type's own, and an inlined copy would mean the second\n\
-                             help: write `{of}::{name}(…)`, or give one of the two another name"
+                            "`{name}` is both a method of `{of}` and an inherent method, and the inlined subroutine would call the inherent method\n\
+                             note: inlining replaces a type parameter with the concrete type, and Rust then prefers the type's inherent method\n\
+                             help: write `{of}::{name}(…)`, or rename one of the two methods"
                         ),
                     );
                 }

@@ -23,11 +23,13 @@ use crate::{
 
 fn waits_for_no_macro(name: &str) -> String {
     format!(
-        "a workflow does not wait for what `{name}!` gives\nhelp: write `name(…).await` with one of its functions, and the macro inside that"
+        "a workflow cannot await the result of `{name}!`\n\
+         note: jointlambda cannot see what your macro expands to\n\
+         help: await a function of the workflow, as in `name(…).await`; you may use your macro in the arguments"
     )
 }
 
-const SHARE: &str = "write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that stands beside a workflow; \
+const SHARE: &str = "write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that is in the module of another workflow; \
     if it calls functions or waits, move it into this module, or make it a `#[workflow(child)]`";
 
 impl Checker<'_> {
@@ -53,7 +55,7 @@ impl Checker<'_> {
     fn called(&mut self, call: &mut ExprCall) {
         if let Some(name) = macro_name(call) {
             let message = match is_join(call) {
-                Some(_) => format!("`{name}!` waits by itself\nhelp: remove the `.await`"),
+                Some(_) => format!("`{name}!` already awaits its branches\nhelp: remove the `.await`"),
                 None => waits_for_no_macro(&name),
             };
             return self.error(&call.func, message);
@@ -82,7 +84,11 @@ impl Checker<'_> {
         } else if let Some((name, _)) = callback_call(call) {
             self.error(
                 &call.func,
-                format!("`{name}` returns a ticket, and an `Answer` to await\nhelp: write `let (ticket, answer) = {name}::<Type>(…);`, and then `answer.await`"),
+                format!(
+                    "`{name}` returns a ticket, and an `Answer` to await\n\
+                     note: the sender of the signal needs the ticket before the workflow waits\n\
+                     help: write `let (ticket, answer) = {name}::<Type>(…);`, and then `answer.await`"
+                ),
             );
         } else {
             self.not_declared(call);
@@ -113,6 +119,7 @@ impl Checker<'_> {
             let is_named = matches!(&param.pat, syn::Pat::Ident(name) if name.mutability.is_none());
             if is_mutable(&param.ty) && !(is_named && (is_own || lent(arg).is_some_and(can_be_lent))) {
                 self.error(arg, "a subroutine can change a variable, a field or an element of its caller, under one name\n\
+                    note: jointlambda stores the caller's variable, and not the `&mut` borrow, so it must see which variable you pass\n\
                     help: write `&mut name`, `&mut name.field` or `&mut name[index]`; take any other value out before, and put it back after, also if the subroutine returns an `Err`");
             }
             self.visit_expr_mut(arg);
@@ -138,7 +145,7 @@ impl Checker<'_> {
         };
         self.error(
             &at,
-            "`catch` takes one call that is not awaited by itself, or an `async` block\nhelp: write `catch(name(…)).await`, or `catch(async { … }).await`",
+            "`catch` takes one call without its own `.await`, or an `async` block\nhelp: write `catch(name(…)).await`, or `catch(async { … }).await`",
         );
     }
 
@@ -150,7 +157,9 @@ impl Checker<'_> {
         self.error(
             &call.func,
             format!(
-                "`{name}` gathers a batch, and is called with one value of it, not {}\nhelp: write `{name}(value).await` with a `{ty}`",
+                "`{name}` has `batch`, so a call passes one item, not {}\n\
+                 note: the function is declared with a `Vec`, which holds the items of many calls\n\
+                 help: write `{name}(value).await` with a `{ty}`",
                 call.args.len()
             ),
         );
@@ -201,7 +210,9 @@ impl Checker<'_> {
             self.error(
                 &call.func,
                 format!(
-                    "a function of the workflow is called by its name alone\nhelp: write `{name}(…).await`"
+                    "a function of the workflow is called by its name alone\n\
+                     note: jointlambda finds the functions of the module by their plain names\n\
+                     help: write `{name}(…).await`"
                 ),
             );
             return;
@@ -215,7 +226,9 @@ impl Checker<'_> {
         if self.model.workflow.ident == callee {
             self.error(
                 &call.func,
-                "a workflow does not call itself\nhelp: use `loop`, `while` or `for` around its calls, or start a child run with `child::<…>(input).await`",
+                "a workflow cannot call itself\n\
+                 note: jointlambda lists all calls at compile time, which is impossible with recursion\n\
+                 help: use `loop`, `while` or `for` around its calls, or start a child run with `child::<…>(input).await`",
             );
             return;
         }
@@ -240,28 +253,44 @@ impl Checker<'_> {
     pub(super) fn refused(&mut self, at: &Expr, name: &str) -> bool {
         let message = match name {
             "spawn" | "spawn_blocking" | "spawn_local" => {
-                "a workflow does not spawn\nhelp: run branches with `join!` or `fan_out`; for work that is not awaited, write `child::<…>(input).detach(key).await`"
+                "a workflow cannot spawn a task\n\
+                 note: the task would end with the process\n\
+                 help: run branches with `join!` or `fan_out`; for work that is not awaited, write `child::<…>(input).detach(key).await`"
             }
             "pin" => {
-                "a workflow keeps no future in a box, and a subroutine cannot call itself\nhelp: remove `Box::pin`; for recursion, start a child run with `child::<…>(input).await`, or write a loop, and keep what is left to do in a `Vec`"
+                "a workflow cannot box a future, and a subroutine cannot call itself\n\
+                 note: a future cannot be stored, and a subroutine is inlined\n\
+                 help: remove `Box::pin`; for recursion, start a child run with `child::<…>(input).await`, or write a loop, and keep what is left to do in a `Vec`"
             }
             "block_on" => {
-                "the code between calls does not wait\nhelp: move what waits into a `#[function]` and `.await` it"
+                "the code between calls must not block\n\
+                 note: blocking would keep a process running, and billed\n\
+                 help: move the waiting code into a `#[function]`, and `.await` a call of that function"
             }
             "sleep" | "sleep_until" | "sleep_ms" => {
-                "this is another `sleep` than jointlambda's, and would keep a function running\nhelp: write `sleep(\"10s\").await` with the one of `jointlambda::prelude`"
+                "this `sleep` is not jointlambda's\n\
+                 note: it would keep a process running, and billed; jointlambda's `sleep` frees the process\n\
+                 help: write `sleep(\"10s\").await` with the `sleep` of `jointlambda::prelude`"
             }
             "timeout" | "timeout_at" => {
-                "a workflow bounds a call by `within`, and takes its failure as a value\nhelp: write `catch(name(…)).within(\"10s\").await`"
+                "a workflow limits the time of a call with `within`, and gets the failure from `catch`\n\
+                 note: a timeout of another crate is lost when its process ends\n\
+                 help: write `catch(name(…)).within(\"10s\").await`"
             }
             "join_all" | "try_join_all" => {
-                "the futures of `join_all` come from a `map` that is written in place, or in the `let` just before\nhelp: write `join_all(list.iter().map(|item| name(item)))`; for different calls, write `join!` or `try_join!(fail_fast; …)`; import a function of your own under another name"
+                "the futures of `join_all` must come from a `map` directly in its argument, or in the `let` just before\n\
+                 note: a future cannot be stored\n\
+                 help: write `join_all(list.iter().map(|item| name(item)))`; for different calls, write `join!` or `try_join!(fail_fast; …)`; import a function of your own under another name"
             }
             "select_ok" => {
-                "a workflow runs a race by constructs of its own\nhelp: write `first_ok(1, list, async |item| …).await`, which gives a `Vec` of the first `Ok`"
+                "a workflow cannot race futures with the helpers of other crates\n\
+                 note: such helpers work only within one process\n\
+                 help: write `first_ok(1, list, async |item| …).await`, which gives a `Vec` of the first `Ok`"
             }
             "select_all" => {
-                "a workflow cannot keep the futures that `select_all` leaves\nhelp: write `first_ok(1, list, async |item| Ok::<_, ()>(…)).await` if only the first counts, or `fan_out` if all do"
+                "a workflow cannot keep the futures that `select_all` leaves\n\
+                 note: a future cannot be stored\n\
+                 help: write `first_ok(1, list, async |item| Ok::<_, ()>(…)).await` if only the first counts, or `fan_out` if all do"
             }
             _ => return false,
         };
@@ -310,7 +339,11 @@ impl Checker<'_> {
                 let other = other.clone();
                 self.error(
                     &other,
-                    format!("a branch of `{name}` is written in place\nhelp: write `async |item| …` with the calls in it"),
+                    format!(
+                        "a branch of `{name}` must be a closure that stands directly in the argument\n\
+                         note: jointlambda must see the calls in the branch\n\
+                         help: write `async |item| …` with the calls in it"
+                    ),
                 );
             }
         }
@@ -322,7 +355,11 @@ impl Checker<'_> {
         if number.base10_parse::<usize>().is_ok_and(|number| number > MAX_FIRST) {
             self.error(
                 number,
-                format!("`first_ok` has at most {MAX_FIRST} branches, and cannot wait for {number}\nhelp: use `try_fan_out` to wait for all of many branches"),
+                format!(
+                    "`first_ok` has at most {MAX_FIRST} branches, and cannot wait for {number}\n\
+                     note: the results of all branches must fit into one database row\n\
+                     help: use `try_fan_out` to wait for all of many branches"
+                ),
             );
         }
     }
@@ -355,14 +392,14 @@ impl Checker<'_> {
                     let at = awaited.await_token;
                     self.error(
                         &at,
-                        format!("a branch of `{name}` is not awaited by itself\nhelp: remove the `.await`"),
+                        format!("a branch of `{name}` needs no `.await`, because `{name}` awaits it\nhelp: remove the `.await`"),
                     );
                 }
                 branch if self.is_branch(branch) => {
                     if let Some(way_out) = way_out(branch) {
                         self.error(
                             &way_out,
-                            format!("what a branch of `{name}` is called with is evaluated before the branches, and this leaves the workflow function\nhelp: write it before `{name}`, in a `let`"),
+                            format!("the arguments of a branch of `{name}` are evaluated before the branches begin, and this one can leave the workflow function\nhelp: compute the argument in a `let` before `{name}`"),
                         );
                     }
                     self.future(branch);

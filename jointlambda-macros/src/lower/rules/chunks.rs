@@ -27,26 +27,31 @@ pub(in crate::lower) fn check_chunks(model: &Model, lowered: &Lowered, diagnosti
 fn refused(model: &Model, lowered: &Lowered, first: &BTreeSet<NodeId>) -> Option<String> {
     if first.is_empty() {
         return Some(
-            "the branches call nothing that one invocation could bring\nhelp: remove `chunks`".to_owned(),
+            "the branches have no call that `chunks` could group into one invocation\nhelp: remove `chunks`"
+                .to_owned(),
         );
     }
     first.iter().find_map(|&node| {
         let NodeKind::Call { function, .. } = lowered.nodes[node].kind else {
             return Some(
-                "one invocation brings the calls that branches begin with, and these begin with something else\nhelp: begin each branch with a call, or remove `chunks`"
+                "`chunks` starts the first calls of several branches with one invocation, and these branches do not begin with a call\nhelp: begin each branch with a call, or remove `chunks`"
                     .to_owned(),
             );
         };
         let function = &model.functions[function];
         let (name, placement) = (&function.ident, &function.placement);
         if placement.batch.is_some() {
-            return Some(format!("the calls of `{name}` gather in batches already\nhelp: remove `chunks`"));
+            return Some(format!("`{name}` has `batch`, which already groups its calls\nhelp: remove `chunks`"));
         }
         if placement.limit.is_some() {
-            return Some(format!("a call of `{name}` may wait for its limit, so it has an invocation of its own\nhelp: remove `chunks`"));
+            return Some(format!("a call of `{name}` may wait for its limit, so it needs an invocation of its own\n\
+                note: `chunks` starts several calls with one invocation, but each of these calls must wait for its own permit\n\
+                help: remove `chunks`"));
         }
         placement.at_most_once.then(|| {
-            format!("a call of `{name}` begins at most once, so it has an invocation of its own\nhelp: remove `chunks`")
+            format!("`{name}` has `at_most_once`, so each call needs an invocation of its own\n\
+                note: `chunks` starts several calls with one invocation\n\
+                help: remove `chunks`")
         })
     })
 }

@@ -103,7 +103,7 @@ pub(in crate::lower) fn check_changes(lowered: &Lowered, diagnostics: &mut Diagn
             let name = lowered.vars[var].user.as_deref().unwrap_or("a variable");
             diagnostics.error(
                 &at,
-                format!("the elements of a `for` with calls are collected before its first iteration: `{name}` may be changed also for those that it never gets to\nhelp: change it inside the loop; or put the list in a `let` before it, if it is to be made as a whole"),
+                format!("the elements of a `for` with calls are collected before its first iteration, so `{name}` may also be changed for elements that the loop never reaches\nhelp: change the variable inside the loop; or, if all elements are to be computed, collect them in a `let` before the loop"),
             );
         }
     }

@@ -19,7 +19,8 @@ pub(in crate::lower) fn check_borrows(lowered: &Lowered, diagnostics: &mut Diagn
                 ident,
                 format!(
                     "`{name}` borrows mutably, and would live across a call: it would change a copy\n\
-                 help: after the call, write the variable that it borrows in its place"
+                     note: the code after the call may run in another process, which has only a copy of the borrowed value\n\
+                     help: after the call, use the original variable instead of the `&mut` borrow"
                 ),
             );
         }
@@ -31,7 +32,8 @@ pub(in crate::lower) fn check_shown(model: &Model, lowered: &Lowered, diagnostic
     for name in &model.workflow.show {
         if !lowered.shown.iter().any(|&var| lowered.vars[var].is_named(name)) {
             diagnostics.error(name, format!("`{name}` is neither a parameter nor a variable of the workflow function's outermost block\n\
-                     help: declare it there, with `let mut {name} = …;`"));
+                note: `show(…)` can publish only those parameters and variables\n\
+                help: declare it there, with `let mut {name} = …;`"));
         }
     }
 }

@@ -96,7 +96,9 @@ impl Parser<'_> {
             self.diagnostics.error(
                 call,
                 format!(
-                    "the message of `{name}!` cannot have a call in it\nhelp: write an `if` with the call in a `let`, and then `bail!`"
+                    "the message of `{name}!` cannot have a call in it\n\
+                     note: jointlambda evaluates this macro inside a closure, where calls are not allowed\n\
+                     help: make the call first, in a `let`, and pass the variable to `bail!`; instead of `ensure!`, write an `if` around both"
                 ),
             );
             return None;
@@ -206,7 +208,9 @@ impl Parser<'_> {
     fn cannot_follow(&mut self, mac: &syn::Macro, name: &str) {
         self.diagnostics.error(
             &mac.path,
-            format!("calls, `?`, `return` and `break` inside `{name}!` cannot be followed\nhelp: write out what the macro does; if it evaluates the value exactly once, put that in a `let` before it"),
+            format!("calls, `?`, `return` and `break` inside `{name}!` cannot be followed\n\
+                note: the arguments of this macro are not plain Rust expressions, so jointlambda cannot analyse them\n\
+                help: write out what the macro does; if it evaluates the value exactly once, put that in a `let` before it"),
         );
     }
 }
@@ -242,7 +246,9 @@ impl Checker<'_> {
             )
         } else {
             format!(
-                "`{name}!` may evaluate what is in it never, later, or twice, so no function can be called in it\nhelp: write out what the macro does; if it evaluates the call exactly once, call before it, in a `let`"
+                "`{name}!` may evaluate what is in it never, later, or twice, so no function can be called in it\n\
+                 note: jointlambda does not know what your macro does with its arguments\n\
+                 help: write out what the macro does; if it evaluates the call exactly once, call before it, in a `let`"
             )
         };
         self.error(&call.func, message);

@@ -27,7 +27,9 @@ impl<'ast> Visit<'ast> for Patterns<'_> {
         {
             self.diagnostics.error(
                 &name,
-                format!("a macro in a pattern may declare `{name}`, and code after a call would not see it\nhelp: write out the pattern that the macro makes"),
+                format!("a macro in a pattern may declare `{name}`, and code after a call would not see it\n\
+                    note: jointlambda cannot see a variable that your macro declares, and so does not store it\n\
+                    help: replace your macro with the pattern that it expands to"),
             );
         }
         visit::visit_pat(self, pat);

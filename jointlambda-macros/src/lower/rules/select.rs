@@ -75,7 +75,9 @@ impl Checker<'_> {
             (Some(place), _) if is_field(place) => return None,
             (Some(place), _) => self.error(
                 place,
-                "an arm can borrow only an `Answer` in a variable or a field\nhelp: remove `&mut`",
+                "an arm can borrow only an `Answer` in a variable or a field\n\
+                 note: no other future, such as a call or a `sleep`, can outlive the `select!`\n\
+                 help: remove `&mut`; for a timer that outlives the `select!`, write `sleep_until(due)`",
             ),
             (None, Expr::Call(ExprCall { args, .. }))
                 if args
@@ -109,6 +111,7 @@ impl Checker<'_> {
                 self.error(
                     &arm.pat,
                     "a message is read once, and this pattern may drop it\n\
+                     note: a message that does not match the pattern would be lost\n\
                      help: bind the message to a name, and `match` on it in the handler",
                 );
             }
@@ -116,7 +119,8 @@ impl Checker<'_> {
                 self.error(
                     &arm.pat,
                     "a signal is read once, and this pattern may drop it\n\
-                 help: bind the signal to a name, and `match` on it in the handler",
+                     note: a signal that does not match the pattern would be lost\n\
+                     help: bind the signal to a name, and `match` on it in the handler",
                 );
             }
         }

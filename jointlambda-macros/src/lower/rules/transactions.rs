@@ -12,8 +12,16 @@ pub(in crate::lower) fn check_transactions(model: &Model, lowered: &Lowered, dia
     for op in lowered.seqs.iter().flat_map(|seq| &seq.ops) {
         let Op::Fork { over, bound: Some((bound, value)), .. } = op else { continue };
         let (word, help) = match bound {
-            Bound::Within => ("within", "give the function a `timeout` instead"),
-            Bound::Chunks => ("chunks", "remove it, or pass the function a list"),
+            Bound::Within => (
+                "within",
+                "note: the call could time out, and its SQL could still commit\n\
+                 help: give the function a `timeout` instead",
+            ),
+            Bound::Chunks => (
+                "chunks",
+                "note: the calls of a chunk would wait for each other's locks\n\
+                 help: remove `chunks`, or pass the function a list",
+            ),
             _ => continue,
         };
         let branches = over.branches();
@@ -27,7 +35,7 @@ pub(in crate::lower) fn check_transactions(model: &Model, lowered: &Lowered, dia
             diagnostics.error(
                 span,
                 format!(
-                    "`{}` commits its own transaction, so it cannot have `{word}`\nhelp: {help}",
+                    "`{}` commits its own transaction, so it cannot have `{word}`\n{help}",
                     function.ident
                 ),
             );

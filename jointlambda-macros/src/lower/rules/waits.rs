@@ -22,16 +22,19 @@ use crate::lower::{
     waits::literal_ms,
 };
 
-const OWN_BRANCHES: &str = "a workflow runs branches by constructs of its own\n\
+const OWN_BRANCHES: &str = "a workflow cannot run branches with the helpers of other crates\n\
+    note: such helpers work only within one process\n\
     help: write `fan_out(list, async |item| …).await` for all results in order, with `.at_most(n)` to limit how many run at once";
 
-const OWN_BRANCHES_UNTIL_ERR: &str = "a workflow runs branches by constructs of its own\n\
+const OWN_BRANCHES_UNTIL_ERR: &str = "a workflow cannot run branches with the helpers of other crates\n\
+    note: such helpers work only within one process\n\
     help: write `try_fan_out(list, async |item| …).at_most(n).fail_fast().await`, which starts no branch after the first `Err`";
 
 const GROWING_SET: &str = "a workflow keeps no set of futures that can grow\n\
     help: write a loop of `fan_out`s, each over the items that are known so far";
 
 const NO_ASK: &str = "a workflow cannot wait for the reply of another run\n\
+    note: only a client can wait for the reply to a message\n\
     help: call `ask` of a `Client` inside a `#[function]`, with `call().id()` as the id of the message";
 
 /// The value that a method is called on.
@@ -116,9 +119,8 @@ impl Checker<'_> {
                 )
             }
             (_, Some(_)) if self.model.topics.is_empty() => {
-                self.error(awaited, "a workflow waits for the next item only of a topic, and this module declares none\n\
-                     help: for `FuturesUnordered`, write a loop of `fan_out`s, each over the items that are known so far; \
-                     read a stream inside a `#[function]`; for messages, write `#[topic]` above the constant of a `Topic`");
+                self.error(awaited, "a workflow can await `.next()` only on the messages of a topic, and this module declares no topic\n\
+                    help: for `FuturesUnordered`, write a loop of `fan_out`s, each over the items that are known so far; read a stream inside a `#[function]`; for messages, write `#[topic]` above the constant of a `Topic`");
                 return true;
             }
             (_, Some((_, Read::Within(time)))) => (vec![time], Some(time)),
@@ -138,7 +140,7 @@ impl Checker<'_> {
             (None, name) => self.error(
                 given,
                 format!(
-                    "no cleanup would get this compensation\nhelp: write `#[workflow(cleanup = {name})]`"
+                    "no cleanup workflow would get this compensation\nhelp: write `#[workflow(cleanup = {name})]`"
                 ),
             ),
             (Some(own), name) if own != name => self.error(
@@ -160,7 +162,8 @@ impl Checker<'_> {
             {
                 let (wait, deadline) = (span::text(milliseconds), span::text(deadline));
                 self.error(time, format!("a wait of {wait} cannot end before the deadline of the workflow, which is {deadline}\n\
-                 help: write a later `deadline` in `#[workflow(…)]`, or a shorter wait"));
+                    note: a run fails at its deadline\n\
+                    help: write a later `deadline` in `#[workflow(…)]`, or a shorter wait"));
             }
         } else if let Expr::Lit(ExprLit { lit, .. }) = unwrapped(time) {
             let written = lit.to_token_stream();
@@ -210,12 +213,14 @@ impl Checker<'_> {
                 self.leaves_no_calls(&call.receiver);
             }
             ("chunks", Receiver::FanOut(FanOut::All | FanOut::Try), 1) => {
-                self.at_least_one(&call.args[0], "chunks", "let there be at least one in an invocation");
+                self.at_least_one(&call.args[0], "chunks", "put at least one branch into each chunk");
                 self.constructed(call);
             }
             ("at_most" | "chunks", Receiver::Bounded, _) => self.error(
                 &call.method,
-                "a fan-out starts its branches one by one as others end, with `at_most`, or several in one invocation, with `chunks`\nhelp: write one of them",
+                "`at_most` and `chunks` cannot be combined\n\
+                 note: `at_most` starts branches one by one as others end, and `chunks` starts several with one invocation\n\
+                 help: write one of them",
             ),
             ("fail_fast", ..) | ("at_most" | "chunks", Receiver::FailFast, _) => self.error(
                 &call.method,
@@ -224,23 +229,29 @@ impl Checker<'_> {
             ("precise", Receiver::Sleep, 0) => self.future(&mut call.receiver),
             ("at_most", Receiver::FanOut(FanOut::FirstOk), _) => self.error(
                 &call.method,
-                "`first_ok` runs all its branches concurrently\nhelp: remove `at_most`, or write `try_fan_out(…).at_most(…).await` to wait for all",
+                "`first_ok` runs all its branches concurrently\n\
+                 note: the calls of losing branches may still be running, so `at_most` could not keep its bound\n\
+                 help: remove `at_most`, or write `try_fan_out(…).at_most(…).await` to wait for all",
             ),
             ("chunks", Receiver::FanOut(FanOut::FirstOk), _) => self.error(
                 &call.method,
-                "`first_ok` continues when the first branches have ended, and those of one invocation end together\nhelp: remove `chunks`, or write `try_fan_out(…).chunks(…).await` to wait for all",
+                "`first_ok` continues when the first branches have ended, but the branches of a chunk end together\n\
+                 note: a fast branch would have to wait for the slow ones\n\
+                 help: remove `chunks`, or write `try_fan_out(…).chunks(…).await` to wait for all",
             ),
             ("chunks", Receiver::Function | Receiver::Catch | Receiver::Sleep, _) => self.error(
                 &call.method,
-                "`chunks` says how many branches of a fan-out one invocation brings\nhelp: write `fan_out(list, async |item| …).chunks(…).await`",
+                "`chunks` says how many branches of a fan-out share one invocation, and this is not a fan-out\nhelp: write `fan_out(list, async |item| …).chunks(…).await`",
             ),
             ("at_most", Receiver::Function | Receiver::Catch | Receiver::Sleep | Receiver::Other, _) => self.error(
                 &call.method,
-                "`at_most` limits how many branches of a fan-out run concurrently\nhelp: write `fan_out(list, async |item| …).at_most(…).await`",
+                "`at_most` limits how many branches of a fan-out run concurrently, and this is not a fan-out\nhelp: write `fan_out(list, async |item| …).at_most(…).await`",
             ),
             ("within", Receiver::Function, _) => self.error(
                 &call.method,
-                "a call that does not end in time is a failure, which `catch` makes a value of\nhelp: write `catch(name(…)).within(…).await`",
+                "`within` on a call needs `catch`\n\
+                 note: a call that does not end in time has failed, and without `catch` it would fail the whole run\n\
+                 help: write `catch(name(…)).within(…).await`",
             ),
             ("within", Receiver::FanOut(_) | Receiver::Bounded | Receiver::FailFast | Receiver::Sleep, _) => self.error(
                 &call.method,
@@ -265,7 +276,9 @@ impl Checker<'_> {
             }
             ("keep" | "open" | "read", ..) if matches!(&*call.receiver, Expr::Path(path) if path.path.is_ident("home")) => self.error(
                 &call.method,
-                "the workflow function has no `home`, because its code runs on any cloud\nhelp: move this into a `#[function(home)]`",
+                "the workflow function has no `home`, because its code runs on any cloud\n\
+                 note: the workflow's code runs in the process of the call before it\n\
+                 help: move this into a `#[function(home)]`",
             ),
             // The methods of tokio's `JoinSet`, and of streams.
             ("join_next", ..) => self.error(&call.method, GROWING_SET),
@@ -275,7 +288,9 @@ impl Checker<'_> {
             _ => self.error(
                 &call.method,
                 format!(
-                    "`{method}` is no `async` method of this module, so a workflow cannot wait for it\nhelp: if it calls a `#[function]`, move its `impl` into this module; if it does I/O, call it inside a `#[function]`; if it gives an `Answer` or `Messages`, put that in a `let` first"
+                    "`{method}` is no `async` method of this module, so a workflow cannot wait for it\n\
+                     note: jointlambda can inline only the methods in the workflow's module\n\
+                     help: if it calls a `#[function]`, move its `impl` into this module; if it does I/O, call it inside a `#[function]`; if it gives an `Answer` or `Messages`, put that in a `let` first"
                 ),
             ),
         }
@@ -299,7 +314,9 @@ impl Checker<'_> {
             self.error(
                 &construct,
                 format!(
-                    "`{name}` leaves calls running while `at_most` starts the next branches\nhelp: wait for all of them, with `join!` or `try_fan_out`, or remove `at_most`"
+                    "`{name}` leaves calls running while `at_most` starts the next branches\n\
+                     note: the calls of losing branches may still be running, so `at_most` could not keep its bound\n\
+                     help: wait for all of them, with `join!` or `try_fan_out`, or remove `at_most`"
                 ),
             );
         }
@@ -320,7 +337,11 @@ impl Checker<'_> {
         if ty.is_none() {
             self.error(
                 &call.func,
-                format!("`{name}` needs the type of its signal\nhelp: write `{name}::<Type>(…)`"),
+                format!(
+                    "`{name}` needs the type of its signal\n\
+                     note: jointlambda checks each incoming signal against this type\n\
+                     help: write `{name}::<Type>(…)`"
+                ),
             );
         }
         true
