@@ -311,7 +311,7 @@ fn terraform_applies_plans_nothing_more_and_destroys() {
 
 #[test]
 fn terraform_of_a_team_calls_the_module_with_its_own_provider_and_role() {
-    const GUIDE: &str = include_str!("../../../../docs/run/module.md");
+    const GUIDE: &str = include_str!("../../../../docs/run/terraform.md");
     let caller = GUIDE.split_once("```hcl").unwrap().1.split_once("```").unwrap().0;
     let caller =
         &caller.replace("  url_authorization", &format!("  environment = {KEYS}\n  url_authorization"));

@@ -7,7 +7,7 @@ use tokio::task::block_in_place;
 
 use super::{Project, REGION};
 
-const GUIDE: &str = include_str!("../../../../../docs/run/module.md");
+const GUIDE: &str = include_str!("../../../../../docs/run/terraform.md");
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_policy_for_a_role_of_the_caller_allows_all_that_a_run_does() {
