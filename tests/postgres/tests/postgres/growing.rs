@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use crate::prelude::*;
 
-const GUIDE: &str = include_str!("../../../../docs/run/postgres.md");
+const GUIDE: &str = include_str!("../../../../docs/run/move.md");
 
 /// Workers of `till` with their HTTP front.
 struct Front {
@@ -82,6 +82,7 @@ fn secret() -> String {
 fn settings_of_guide(old: &Postgres, [one, two]: &[Postgres; 2]) -> String {
     let section = GUIDE.split_once("## Grow to more databases").unwrap().1;
     let block = section.split_once("```toml").unwrap().1.split_once("```").unwrap().0;
+    let block = block.replace("clouds.SERVER", "clouds.HOME");
 
     let mut settings = block.replace(r#"table = "runs""#, &format!("table = {:?}", old.name()));
     for (host, server) in [("old", old), ("one", one), ("two", two)] {
