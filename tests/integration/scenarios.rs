@@ -100,18 +100,23 @@ async fn all_pass_on_a_quorum() {
 
 #[test]
 fn the_table_of_backends_says_which_features_the_scenarios_try() {
-    let text = fs::read_to_string(workspace().join("docs/reference/backends.md")).unwrap();
-    let pages_of = |is_tried: bool| -> BTreeSet<&str> {
-        let rows = text.lines().filter(|line| line.starts_with("| ["));
+    let text = fs::read_to_string(workspace().join("docs/reference/limits.md")).unwrap();
+    let section = text.split_once("## Features by backend").unwrap().1.split_once("\n## ").unwrap().0;
+    let links_of = |is_tried: bool| -> Vec<&str> {
+        let rows = section.lines().filter(|line| line.starts_with("| ["));
         let rows = rows.filter(|row| row.ends_with("| ✓ | ✓ | ✓ | ✓ |") == is_tried);
-        rows.map(|row| row.split_once("](../").unwrap().1.split_once(".md").unwrap().0).collect()
+        rows.map(|row| row.split_once("](../").unwrap().1.split_once(')').unwrap().0).collect()
     };
 
     let tried = BTreeSet::from_iter(SCENARIOS.iter().map(|scenario| scenario.page));
-    assert_eq!(pages_of(true), tried);
+    let ticked = links_of(true).into_iter().map(|link| link.split_once(".md").unwrap().0);
+    assert_eq!(BTreeSet::from_iter(ticked), tried);
 
+    // A page with scenarios may have a section without one, so the anchor counts here.
     let others = BTreeSet::from_iter(WITHOUT_SCENARIO.iter().map(|(page, _)| *page));
-    assert!(pages_of(false).is_subset(&others));
+    for link in links_of(false) {
+        assert!(others.contains(&*link.replace(".md", "")), "{link} needs a scenario, or a reason");
+    }
 
     for entry in fs::read_dir(workspace().join("docs/write")).unwrap() {
         let page = format!("write/{}", entry.unwrap().path().file_stem().unwrap().display());

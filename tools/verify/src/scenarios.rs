@@ -59,14 +59,14 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario!("write/concurrency", OnEachCloud, calls::race, "a call wins a race against a timer"),
     scenario!("write/concurrency", AtHome, calls::interrupt, "a cancellation interrupts a function"),
     scenario!("write/larger-projects", AtHome, calls::imported, "an imported function returns"),
-    scenario!("write/batches", AtHome, calls::batch, "calls gather in a batch").wide(),
+    scenario!("write/short-calls", AtHome, calls::batch, "calls gather in a batch").wide(),
     scenario!("write/limits", AtHome, calls::crowd, "all calls of a busy key get their turn, one at a time"),
     scenario!("write/limits", AtHome, calls::pause, "a paused limit keeps a call waiting"),
     scenario!("write/context", OnEachCloud, calls::context, "a function gets the context of its run"),
     scenario!("write/context", ThroughUrl, url::trace, "a function gets the `traceparent` of a request"),
     scenario!("write/timers", AtHome, waits::sleeps, "the sweeper's timer ends a sleep"),
     scenario!("write/timers", AtHome, waits::precise_sleeps, "a delayed event ends a precise sleep").wide(),
-    scenario!("write/schedules", AtHome, waits::schedule, "a schedule starts a run"),
+    scenario!("write/timers", AtHome, waits::schedule, "a schedule starts a run"),
     scenario!(
         "write/signals",
         OnEachCloud,
@@ -75,16 +75,21 @@ pub const SCENARIOS: &[Scenario] = &[
     ),
     scenario!("write/children", OnEachCloud, waits::children, "a child starts and ends without a sweep")
         .wide(),
-    scenario!("write/apps", OnEachCloud, waits::other_workflow, "a message reaches another workflow"),
+    scenario!(
+        "write/larger-projects",
+        OnEachCloud,
+        waits::other_workflow,
+        "a message reaches another workflow"
+    ),
     scenario!("write/cleanup", AtHome, waits::cleanup, "a cancelled run is undone"),
-    scenario!("write/messages", AtHome, conversations::replies, "a repeated message gets its first reply"),
+    scenario!("write/signals", AtHome, conversations::replies, "a repeated message gets its first reply"),
     scenario!("write/series", AtHome, conversations::handovers, "a series counts each message once"),
     scenario!("write/series", AtHome, conversations::hold, "a held series keeps its state"),
     scenario!("write/series", ThroughUrl, url::series, "a request to a series gets its reply"),
     scenario!("write/streams", OnEachCloud, conversations::stream, "a follower shows each word once"),
     scenario!("write/streams", ThroughUrl, url::follow, "a follower continues after `Last-Event-ID`"),
     scenario!("write/streams", ThroughUrl, url::reload, "one response has all parts that are there"),
-    scenario!("write/status", ThroughUrl, url::status, "a request reads what a run shows, and cancels it"),
+    scenario!("write/streams", ThroughUrl, url::status, "a request reads what a run shows, and cancels it"),
     scenario!(
         "run/http",
         ThroughUrl,
@@ -109,15 +114,15 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario!("run/repair", AtHome, operations::fork, "a fork continues from a call"),
 ];
 
-/// The pages of the guide that have no scenario, each with the reason.
+/// The pages and sections of the guide that have no scenario, each with the reason.
 pub const WITHOUT_SCENARIO: &[(&str, &str)] = &[
     ("write/python", "it needs an image"),
     ("write/recipes", "they combine the other features"),
-    ("write/short-calls", "the deployment has no fusion, so that each call is an invocation"),
+    ("write/short-calls#fusion", "the deployment has no fusion, so that each call is an invocation"),
     ("write/testing", "it needs no backend"),
     ("write/transactions", "they need a database"),
     ("run/quorum", "it needs a database"),
-    ("run/upgrade", "it needs a second build"),
+    ("run/versions", "it needs a second build"),
 ];
 
 /// A promise of a feature.
