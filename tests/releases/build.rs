@@ -16,8 +16,14 @@ const SHAPES: &str = "tests/shapes/src/groups";
 const LIBRARIES: [&str; 4] = ["cart", "chat", "iot-pipeline", "monte-carlo"];
 /// Only their own tests run. Their functions need a database, Python, a server or a value from `provide`, or any crash may
 /// interrupt them.
-const WITHOUT_STORY: [&str; 5] =
-    ["write_transactions", "write_python", "src_expense", "write_larger_projects", "write_idempotency"];
+const WITHOUT_STORY: [&str; 6] = [
+    "write_transactions",
+    "write_python",
+    "src_expense",
+    "src_stock",
+    "write_larger_projects",
+    "write_idempotency",
+];
 
 fn main() -> io::Result<()> {
     let mut files =

@@ -11,7 +11,7 @@ use jointlambda_cloud_tests::{AwsAccount, existing_lambda::Quote};
 use jointlambda_test_support::PATIENCE;
 use zip::{ZipWriter, write::SimpleFileOptions};
 
-const RECIPES: &str = include_str!("../../../../../docs/write/recipes.md");
+const RECIPE: &str = include_str!("../../../../../examples/samples/aws/existing_lambda.rs");
 const SOURCE: &str = include_str!("../../../src/existing_lambda.rs");
 const PRICING: &str = "def handle(event, _):\n    return {'tea': 300}[event['item']]\n";
 
@@ -30,7 +30,7 @@ async fn create_pricing(account: &AwsAccount) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_recipe_returns_the_result_or_the_error_of_the_function() {
-    assert!(RECIPES.contains(SOURCE.split_once("\n\n").unwrap().1), "the guide shows other code");
+    assert!(RECIPE.contains(SOURCE.split_once("\n\n").unwrap().1), "the example has other code");
 
     let account = AwsAccount::start().await;
     jointlambda::provide(account.lambda());
