@@ -1,4 +1,7 @@
 //! Pairs of faults, and many random faults, in small workflows with every construct.
+//!
+//! After each schedule, no consumer may have seen another outcome than that of the direct call, and no row may exist that a run
+//! without faults does not make.
 
 use jointlambda_trials::{plain::Plain, search::Search};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -2,6 +2,9 @@
 //!
 //! This crate is data and rules: [`File`] is the format, [`File::record`] adds a definition, and [`Move`] says how a run
 //! gets from one definition to the current one. It does no IO, and sees no run.
+//!
+//! Each call, wait and fan-in is a *site*, whose id is the same in all definitions. So any two definitions pair without a map, in
+//! both directions. A checksum covers the parts of the file that users do not edit.
 
 mod detour;
 mod file;

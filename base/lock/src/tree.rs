@@ -1,4 +1,7 @@
 //! Rollbacks make the definitions of a file a tree. A translation belongs to the edit from one definition to the next.
+//!
+//! Each definition names the one that it was made from, and what that edit has translated. A value of an abandoned definition
+//! takes one function for the way back, and then the functions of the edits from where that leads.
 
 use std::iter;
 

@@ -3,6 +3,8 @@
 //!
 //! Codes are TableStore's `Error`, OSS's XML and Function Compute's JSON, and are distinguished as in the
 //! services' own SDKs. An answer without a code is not from the service, so it is unknown what was done.
+//!
+//! The SDKs repeat some requests only if they are reads. jointlambda repeats writes too, because each write recognises itself.
 
 use jointlambda_providers::{Provider, deployed::INDEX_SUFFIX};
 use jointlambda_runtime::backend::{Invoked, StoreError};

@@ -1,4 +1,10 @@
 //! Functions on Function Compute 3.0, invoked asynchronously.
+//!
+//! An envelope is sent as text in base64, so 92,160 bytes fit. The sweeper gets dead letters as JSON, which would damage raw
+//! bytes.
+//!
+//! Ids of asynchronous tasks are not used. They would refuse a repeated invocation, which the commit makes harmless anyway. They
+//! are slower, and an id stays taken for days, even if its event was lost.
 
 use std::{
     env,

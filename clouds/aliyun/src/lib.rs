@@ -3,6 +3,18 @@
 //! There is no official SDK for Rust. The crate `aliyun-wire` has the wire formats. This crate uses them over
 //! one HTTP client, and implements the runtime's backend. It has never run against the live services. The
 //! tests use `aliyun-emulator`, which is itself tested with Alibaba's own SDKs.
+//!
+//! The clients are our own, with some 30 lines for each signature, because no crate fits:
+//!
+//! - There is none for Function Compute 3.0.
+//! - The crate for TableStore knows only the older signature, checks no response's signature, and waits 10 s between attempts.
+//! - OpenDAL signs requests to OSS with V1, which new accounts cannot use. `ali-oss-rs` has no path style, which loopback needs,
+//!   and `reqsign-aliyun-oss` would do only the smallest part.
+//!
+//! A response counts only if it provably comes from the service. TableStore signs its responses, so a success does not count if
+//! it is unsigned, is signed for another body, or cannot be read. OSS and Function Compute name every request, and OSS sends
+//! checksums, also of what it has received. Any other response counts as lost. Function Compute's status 202 counts by itself,
+//! because no proxy sends that.
 
 pub mod account;
 mod acs3;

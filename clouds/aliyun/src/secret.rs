@@ -3,6 +3,9 @@
 //! Sources: `GetSecretValue` in the reference of KMS, version 2016-01-20 (alibabacloud.com/help/en/kms,
 //! `api-kms-2016-01-20-getsecretvalue`), and its SDK for Python, `alibabacloud-kms20160120` 3.3.1, which
 //! signs requests in this way. This code has never run against the live service.
+//!
+//! The process reads the secret with the credentials of its environment, and then starts itself again, as on AWS. It asks KMS
+//! inside the region, and at the public address if that does not respond.
 
 use std::time::Duration;
 

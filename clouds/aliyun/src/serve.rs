@@ -5,6 +5,19 @@
 //! The platform sends events to a port of this process, on most runtimes with temporary credentials. It sends
 //! several at once if the function is configured so. The platform ignores the status of an answer; a header tells
 //! it to deliver an event again.
+//!
+//! The server has as many threads as there are processors, and at least two. It answers `/initialize`, `/pre-stop` and a health
+//! check, but needs none of them. `build` configures none of them, because a call before the first event would make a cold start
+//! longer. `build` also configures one event at a time, because a function that runs alone needs no memory for others. The tests
+//! cover both as a user may configure them.
+//!
+//! Function Compute does not report the deadline of an event, so the process uses the timeout with which the function was
+//! deployed. It responds 200 ms before that end, or at the latest 50 ms before it, even if a commit is on its way. The event then
+//! comes again. If a function still runs after its timeout, the process exits once it has no request left.
+//!
+//! The credentials of an event sign all requests from then on. Connections do not depend on credentials, and stay open. Where
+//! events lack the token, the process keeps the credentials of its environment. Those last 36 hours, and no instance lives longer
+//! (github.com/aliyun-fc/fc-docs, pages 06/13 and 06/17). It is unverified that each instance gets fresh ones.
 
 use std::{
     convert::Infallible,

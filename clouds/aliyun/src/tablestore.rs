@@ -16,6 +16,14 @@
 //! The table `TABLE_due` has the keys `shard`, `check_at`, `key`. An entry counts only if the row itself has
 //! the same `shard` and `check_at`. The entry is written before the row, and removed some time after the row
 //! has left the index.
+//!
+//! A failed condition has the status 403, like a missing permission, and the error code tells which it is. A signed failed
+//! condition counts at once. TableStore's own SDKs also believe an unsigned one, and it is not known whether the live service
+//! always signs it. So without a signature this code reads the row, whose response is signed. That is safe because a row that
+//! fails a condition fails it for good.
+//!
+//! After a lost response, this code reads the row back too. The event in the row's stamp shows whether this execution has written
+//! it.
 
 mod index;
 mod lasting;

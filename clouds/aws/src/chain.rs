@@ -1,4 +1,7 @@
 //! Credentials from `aws-config`, for commands, services and workers. Nothing that a deployed function reaches may refer to this module.
+//!
+//! One cache of the SDK serves all clients of a process, including OpenDAL and our own signed requests. `serve!` passes
+//! `FUNCTION_PLATFORM`, which never refers to this code, so the linker leaves it out of functions.
 
 mod aws_cli;
 mod lookup;

@@ -1,4 +1,4 @@
-//! Rows in a DynamoDB table. Every operation is one request on one item.
+//! Rows in a DynamoDB table. Each row is one item.
 //!
 //! | attribute | holds |
 //! |---|---|
@@ -15,6 +15,11 @@
 //! Each part of the index has 16 shards, chosen by a digit that follows from the key, because DynamoDB takes
 //! some 1,000 writes per second in one shard. The index is some milliseconds behind the table, which only
 //! delays a sweep.
+//!
+//! `create` and `arrive` are one conditional `UpdateItem` each, which returns the old item if the condition fails. There are two
+//! exceptions with a second request: the last arrival at a row that is in the run index and has several slots, and a `create`
+//! after arrivals have made the row stay longer. If the second request is lost, the event comes again, and the execution repeats
+//! both.
 
 mod index;
 mod item;

@@ -3,6 +3,12 @@
 //! - An envelope travels as a JSON string in base64, because Lambda accepts only JSON.
 //! - The SDK's own retries are off. The runtime decides which requests may be retried (`backoff.rs`).
 //! - Each client is created at its first use. Each has its own connections.
+//! - A request that was refused before it was sent is *unavailable*. A timeout, a 5xx status and a broken connection are
+//!   *unknown*.
+//! - An envelope has up to 780,288 bytes of Lambda's 1 MB. Lambda needs the last 8 KB when it dead-letters an event.
+//! - A function may be frozen, and its connections may be gone afterwards. If nothing was sent on a dead connection, the HTTP
+//!   client takes another by itself. Otherwise the result is *unknown*, and the request is repeated after its timeout.
+//! - At most 128 requests to a cloud are in flight, and the timeout of a request begins only when the request does.
 
 pub mod account;
 mod buckets;

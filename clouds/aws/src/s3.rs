@@ -1,4 +1,7 @@
 //! Objects on S3.
+//!
+//! They go through OpenDAL. `aws-sdk-s3` would add a third client of the SDK, the slowest of them to compile, for the four
+//! operations that we use. The client is made at the first object, and few runs need one.
 
 use std::{future::Future, sync::Arc, time::Duration};
 

@@ -1,5 +1,15 @@
 //! The program that Lambda runs. The same program serves all functions of a workflow on AWS, its sweeper, and
 //! its public address. The environment says which of them a process is.
+//!
+//! A function returns an error if another delivery may help. Otherwise it does at once what the sweeper would do with the dead
+//! letter, and reports success. The sweeper takes an event that it does not recognise as the signal for a sweep.
+//!
+//! A cold start connects to the table before its first poll, for at most 1 s. If a function still runs after its timeout, the
+//! process responds and then replaces itself with `exec`. Only emulators have seen that restart.
+//!
+//! Functions are deployed with `recursive_loop = "Allow"`, because Lambda would stop a loop after about 16 invocations. The
+//! emulator ministack 1.5.33 has the same limit, but counts in a header that it adds only for Python and Node.js. So the tests do
+//! not count our chains.
 
 use std::{
     process::ExitCode,

@@ -6,6 +6,10 @@
 //! table of its run, the sweeper of the ticket's own version takes the signal.
 //!
 //! A caller learns only whether the answer was accepted. A ticket is a secret, so paths are never logged.
+//!
+//! On AWS a function URL leads here, and on Alibaba Cloud an HTTP trigger. No emulator shows whether the permissions of a
+//! function URL are right, or what Alibaba Cloud's own domain adds to a response. That domain is meant for tests, and makes
+//! browsers download the responses. A user's own domain in front of the trigger does not.
 
 use bytes::Bytes;
 use http_body_util::Full;

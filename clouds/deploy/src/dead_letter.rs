@@ -1,5 +1,10 @@
 //! Dead letters: events that a platform has given up on. It sends them to the sweeper, each with a record of
 //! the reason.
+//!
+//! A function names the cause in the `errorType` of its response. A process that ends without a response counts as the function's
+//! fault, unless several events share a process. An error without a code of the service counts as a fault of the infrastructure.
+//!
+//! The sweeper has no dead-letter queue. If a sweep itself fails, the run stays in the run index, and a later sweep finds it.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,7 @@
 //! The names of a deployment's functions.
+//!
+//! The names follow from the tables. So `cargo jointlambda` asks a binary twice: first which clouds there are, and then, with
+//! their tables, what its functions are called.
 
 use std::sync::Arc;
 

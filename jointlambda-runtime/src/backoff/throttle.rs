@@ -2,6 +2,9 @@
 //!
 //! A throttled request has changed nothing, and its service is up. So the request is repeated for a time, and not for a number of
 //! attempts. That time is a few seconds, unless the request is made inside [`outlast_throttles`].
+//!
+//! A commit and a dispatch wait until a second before their execution ends. Other requests, clients, and commits in a user's
+//! transaction wait for 4 s. Each pause is shortened at random by up to a half.
 
 use std::{future::Future, mem, time::Duration};
 

@@ -3,6 +3,8 @@
 //! Rows name nodes and variables by their indexes, and only the definition says where the row of a step is. So whatever runs
 //! the functions of a version stores its [`Manifest`]. Another version makes a definition of that, as it does of an entry in
 //! its lock file. It uses this definition only to read.
+//!
+//! Workers store the manifest when they start. On a cloud, a release and the sweeper do.
 
 use std::sync::atomic::Ordering::Relaxed;
 

@@ -5,7 +5,11 @@
 //!    a dry run ends here. Its runtime cannot write.
 //! 3. [`commit`] stops the old run, copies its other [`parts`], and creates the new one.
 //!
-//! `docs/internals/carryover.md` says why each step is safe.
+//! `docs/internals/recovery.md` says why the writes of a redrive and of a move are safe.
+//!
+//! A function of a failed run may still commit. So a redrive stops all runs of its plan, and plans again until a plan has only
+//! runs that were stopped before. The plan of a tree holds the values of all its children in memory. A move needs no second plan,
+//! because a fence fails if its step has committed. The redrive of an open run is a move that begins the failed branches again.
 
 mod commit;
 pub(crate) mod earlier;

@@ -1,6 +1,29 @@
 //! What a redrive, a move and a fork do with each [part](RunPart) of the old run.
 //!
 //! Copies are made before the new run exists. After a crash they are made again, or expire unread.
+//!
+//! A repair is a redrive or a move. The last column is what `waits/detach.rs` does.
+//!
+//! | Part | A move | A redrive | A fork | A successor in a series |
+//! |---|---|---|---|---|
+//! | variables and large values | translated | translated | those at its call | only its input |
+//! | attempts, the last `Err`, a pause | copied | new | new | new |
+//! | a place in the queue of a limit | at the end | at the end | new | new |
+//! | signals | shared | shared | refused | new |
+//! | messages with their ids | shared | shared | copied | the unread ones are copied |
+//! | replies | shared | shared | those before its call | the series leads to them |
+//! | streams | shared | shared | new | new |
+//! | compensations | shared | shared, or refused if a cleanup gets any | refused | new |
+//! | tags | shared | shared | copied | copied |
+//! | context | kept | kept | its values | kept |
+//! | records of repairs | shared | shared | its own | new |
+//! | children | kept | kept or redriven | new | new |
+//! | the series | kept | lasts to the new expiry | none | names the new run |
+//!
+//! The rows of a shared part are named after the first run of the key. If they would expire before the new deadline, or soon
+//! after it in a held series, a redrive extends them (`recovery/expiry.rs`), with the children of its failed branches. Large
+//! values and open children are not extended, and a redrive that needs an expired one is refused. A purge removes all parts but
+//! the series.
 
 use std::collections::HashMap;
 

@@ -1,4 +1,4 @@
-//! Limits across runs, as a workflow declares them. `limits/` enforces them.
+//! Limits across runs, as a workflow declares them. `protocol/extensions/limits` enforces them.
 
 use std::{fmt, time::Duration};
 

@@ -1,5 +1,9 @@
 //! Applies the plan of a deployment: moves functions and the rows of fan-ins to other clouds than the workflow
 //! says, gives functions other memory sizes and policies, and moves all state to the home cloud if the settings ask for that.
+//!
+//! Like `on`, a plan is part of the definition's hash, so its runs have functions and rows of their own. The run rows stay where
+//! they are, so a key still names one run. `state = "home"` changes the hash only if some row moves. A run with a lock file
+//! records the cloud of each of its rows, so a later version finds those rows whatever its own setting is.
 
 use jointlambda_providers::deployed::Placement;
 use sha2::{Digest, Sha256};

@@ -1,4 +1,10 @@
-//! Edits what is left of a run, in memory. `docs/internals/repair.md` says how an edit takes effect.
+//! Edits what is left of a run, in memory. `client/operations/repair.rs` says how an edit takes effect.
+//!
+//! A redrive and a move already hold that continuation in memory, so a repair needs no new format of rows.
+//!
+//! - To *set* a value, `codec/splice.rs` puts the encoded JSON into the stored bytes at its path. The variable's type then reads
+//!   the whole value, and writes it again. So a part that JSON cannot express stays as it is, and no type needs code for JSON.
+//! - To *give* a result, the workflow's code runs on that result, and what follows replaces the call.
 
 pub(crate) mod child;
 pub(crate) mod records;

@@ -1,5 +1,10 @@
 //! What a function does when an envelope arrives: it checks and decodes the envelope, and routes its task. The task of a
 //! call continues in `protocol/call.rs`.
+//!
+//! The function checks the signature, the wire version, the deployment and every index. It drops an envelope that is not signed,
+//! that is of another deployment, or whose run is past its deadline. It also drops an envelope of a run that no client can have
+//! started: one that begins over a year from now, or whose deadline is over 300 years after its start. An envelope that fails any
+//! other check fails its run, even inside a branch that may fail.
 
 mod family;
 mod offloaded;

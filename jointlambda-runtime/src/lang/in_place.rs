@@ -3,6 +3,9 @@
 //!
 //! If such a function blocks after all, its call cannot time out. But only one runs in place at a time. So when a sweep,
 //! a worker or the platform delivers the call again, the function gets a task, and times out as usual.
+//!
+//! Until then, the call waits for the lease on PostgreSQL, for the platform's timeout on a cloud, and for a sweep on embedded
+//! clouds.
 
 use std::{
     sync::atomic::{AtomicU32, Ordering::Relaxed},

@@ -4,6 +4,10 @@
 //! vain either. So the execution also reads the step's home row, and drops the function if the step is already committed.
 //! That read decides no outcome. It has two more uses: a new process learns the table's time from it, and a call that is too late
 //! to run finds what an earlier delivery has committed.
+//!
+//! When that read happens depends on the event. On a first delivery, it begins once the function has run for 20 ms. A later
+//! delivery, and a process that does not know the table's time yet, begin it at once. An envelope that was sent again or has
+//! waited in a queue reads the row before the function begins. A worker that has just committed the step before reads nothing.
 
 use std::{ops::ControlFlow::Break, pin::pin, time::Duration};
 

@@ -6,6 +6,9 @@
 //!
 //! The row holds the step's *continuation*: the call, the fan-out or the end that follows, with all its values. So whoever reads
 //! the row can dispatch what follows without running the step again.
+//!
+//! No cloud says which delivery of an event it makes, so the stamps of such commits name the first delivery. PostgreSQL workers
+//! record the real one.
 
 use std::{mem, ops::ControlFlow::Break};
 

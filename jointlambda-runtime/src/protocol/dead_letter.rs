@@ -6,6 +6,8 @@
 //! - The *call* cannot work, for example because its value cannot be serialised, or the glue after it panics. The step fails.
 //! - The *surroundings*, such as a store or a cloud, are down. The step stays open, and a sweep sends it again. So an outage never
 //!   fails a run before the run's deadline.
+//!
+//! The dead letter of a relay commits nothing, and a sweep finds the relay's branches.
 
 use std::ops::ControlFlow::{Break, Continue};
 

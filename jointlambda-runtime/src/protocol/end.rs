@@ -2,6 +2,9 @@
 //!
 //! A run ends when its last step returns, or when a step fails for good. The end fills one slot of the run row, so the first end
 //! counts and later ones change nothing. The objects that carried the run's large values are deleted afterwards.
+//!
+//! Objects stay until they expire if a cloud is lost for good between the end and that deletion. So do the objects of a late
+//! branch whose event the platform drops after the end.
 
 mod from_outside;
 

@@ -12,6 +12,17 @@
 //!
 //! A large fan-in has a tree of join rows, so that no row becomes large or hot. The branches arrive in the leaves, and the
 //! arrival that fills a row goes on to arrive in the row above it.
+//!
+//! `tests/faults/size.rs` holds maps, and maps of maps, with up to 100,000 branches to these limits:
+//!
+//! - No row is over 64 KB, although DynamoDB takes 400 KB and TableStore 2 MB. A join row has at most 128 slots, a slot holds a
+//!   value only where that is cheap, and the text of a failure is cut to its share of 48 KB.
+//! - No row takes over 1,000 write units a second. A join row is written once for each slot, and equal outputs do not share a
+//!   row.
+//! - The last of N branches starts after a time that grows with log N, because relays start them.
+//! - A map of N branches takes N writes, and one more for each full row but the last.
+//!
+//! A fan-in reads its leaves, and the outputs that have rows of their own, with 100 rows in a request and 16 requests at a time.
 
 use std::{
     iter,

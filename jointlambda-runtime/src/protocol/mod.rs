@@ -53,8 +53,23 @@
 //!
 //! # Optional features
 //! Retries, limits, races, waits, batches and the other features are in [`extensions`]. The files here call that module at fixed
-//! moments, such as `before_commit`, and carry its state in fields that are named `features`. You can skip those calls on a first
-//! reading: none of them changes the path of a plain call. The one exception is `needs_no_commit`, which [`fan_in`] explains.
+//! moments, such as `before_commit`, and carry its state in fields that are named `features`.
+//!
+//! A plain call, which uses no option, needs the following hooks:
+//!
+//! - `create_run_row` makes the conditional write that creates the run, and `after_creation` says whether the client then
+//!   dispatches.
+//! - `before_attempts` gathers what the function can ask about its call, `before_attempt` plans each attempt, and `after_attempt`
+//!   returns the result. They do so also without `retry`.
+//! - `after_commit` runs the next calls in the same process, because fusion is on by default. With `after_fan_in` and
+//!   `after_adoption`, other executions follow those commits.
+//! - On PostgreSQL, `other_write` replaces the write of the commit by one that also sends the next events.
+//! - `due_fan_in` collects the ends of the branches, and `on_missing_value` passes on the failure of one. `needs_no_commit` saves
+//!   the commit of a fan-in, as [`fan_in`] explains.
+//! - `before_end` decides that the end of the run cancels its timer.
+//!
+//! You can skip the other hooks on a first reading. For a plain call they only open connections, make checks, or handle an
+//! unusual case, such as a late event, a throttle, a very wide fan-out, or values that do not fit into memory.
 
 pub(crate) mod call;
 pub(crate) mod commit;

@@ -1,7 +1,35 @@
-//! Starts the cleanup of a run that has ended without a value. `docs/internals/lifecycle.md` says why each step is safe.
+//! Starts the cleanup of a run that has ended without a value.
 //!
 //! Each step is a conditional write, and the run keeps its timer until the last one. So any number of processes may do this, or
 //! repeat it. They may be of any workflow or version that has the same cleanup workflow.
+//!
+//! A note on the run row names the cleanup workflow and the longest timeout, and any end of such a run keeps its timer. After an
+//! end with a value, the process reads the row, and takes the run out of the run index. After another end it tells the sweeper,
+//! which does this:
+//!
+//! 1. It marks the run as cancelled, and stops the run's open parts and children.
+//! 2. It writes the *quiet time* into a slot of the run row: now, plus the longest timeout.
+//! 3. At that time it reads the log of compensations, and writes into another slot that the cleanup is wanted. `--skip-cleanup`
+//!    writes the opposite there.
+//! 4. It creates the cleanup run, whose key derives from the first incarnation.
+//! 5. It records that in a third slot, and takes the run out of the run index.
+//!
+//! A workflow without compensations begins at 3. If the log is empty after 1, the quiet time is now.
+//!
+//! | Race or crash | Result |
+//! |---|---|
+//! | The run ends while a function makes a booking. | Its compensation is stored, and the quiet time waits for the function. |
+//! | A queued call of the run or of a child arrives after the end. | The call reads the run row, and does not begin. |
+//! | A compensation is stored after 3. | Its call never begins. |
+//! | A late execution of the last call has a value. | It keeps the timer, and then reads which end counts. |
+//! | A skip meets a sweeper. | The slot of 3 decides. |
+//! | The cleanup run is purged, and the run is scanned again. | The slot of 5 is filled. |
+//! | A run fails while it moves, and so does its successor. | Both have the same key for their cleanup. |
+//! | A run with an empty log is redriven. | The client does all of the above, and then reads the log again. The new run names its own cleanup run. |
+//! | The run's version has no workers. | Another version does the work. Without the definition it skips the walk of 1, and the children find the mark. |
+//!
+//! A compensation costs three writes and a read, like a message. Each call costs one more read for each run that may undo it, and
+//! an end with a value costs one more read and write. A cleanup costs a walk, about ten requests, and its own run.
 
 use std::borrow::Cow;
 

@@ -1,5 +1,22 @@
 //! Resumes a stalled run, by sending its open calls again, or stops a run, by cancelling everything
 //! that is open.
+//!
+//! A cancellation also stops late branches. Its walk skips a committed part only if nothing can be open behind it
+//! (`walk/loops.rs`). So the walk also visits these parts:
+//!
+//! - the earlier iterations of a loop that contains a `first_ok`;
+//! - branches that have arrived, if they contain a `first_ok` or have failed;
+//! - the branches of a fan-in that ends its branch or run, if the slot of that fan-in says that a part has failed.
+//!
+//! A branch of a `first_ok` is ended as cancelled before the walk goes into it, because anything that fails in the branch fills
+//! the branch's slot. A fan-out with over 256 open branches loses its queued events, where the backend can remove them.
+//!
+//! A call whose event has waited reads its row before it begins. So after a cancellation on PostgreSQL, only the calls that a
+//! worker already holds can begin. On the clouds, a function whose event was sent in the last 4 s may still begin, and so may one
+//! in 700 older ones (`EventId::has_waited`).
+//!
+//! A cancelled run leaves the run index by a second arrival in the slot of its end, once the cancellation is finished. No other
+//! run makes this write.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! The visitor for redrives: it collects what is left to do in an ended run, without what was committed.
+//!
+//! If the run has returned an `Err`, the redrive repeats the calls whose `Err` has ended the run, or has ended a branch whose
+//! fan-in then ended the run. The values of such a run therefore stay until they expire.
 
 mod survey;
 

@@ -1,4 +1,10 @@
 //! The visitor that reports on a run: it reads every instance from the rows alone.
+//!
+//! A report costs one read for each step, and covers at most 10,000 steps. It needs no values, because a row whose continuation
+//! is stored elsewhere keeps a summary of it (`wire/summary.rs`).
+//!
+//! A report cannot list the branches of a very large fan-out if they begin in many different ways. `purge` then leaves the
+//! children of those branches, which have to be purged afterwards.
 
 mod details;
 pub(crate) mod stalls;

@@ -1,5 +1,9 @@
 //! The visitor that resumes or stops an open run. It goes from the root to the first undecided instances, and
 //! finds each row by a name that is derived from what is committed. It scans nothing.
+//!
+//! A walk continues from a full fan-in once in each scan, with the rows that it has read. It does not read the outputs of the
+//! branches if the call that follows is committed, or is not due. To save memory, a process walks through only one run at a time
+//! that has over 4,096 parts.
 
 mod backlog;
 mod branches;

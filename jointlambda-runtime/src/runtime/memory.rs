@@ -2,7 +2,7 @@
 //!
 //! Every reference to a stored value has its length, so the bytes that work would load are known beforehand. What they need
 //! once they are decoded is not known. The factors here are therefore cautious, and only decide *where* work runs: see
-//! `protocol/extensions/offload.rs`.
+//! `protocol/extensions/offload/mod.rs`.
 
 use std::sync::{
     Arc,

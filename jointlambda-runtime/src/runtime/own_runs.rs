@@ -1,4 +1,7 @@
 //! The runs of a process that must leave all other runs alone, such as a command on an operator's machine.
+//!
+//! The workers of such a command take only the events whose envelopes name its run or a descendant, and sweep only those runs.
+//! They accept no hand-off, return the event of a batch, and report no presence.
 
 use std::{
     collections::{HashMap, HashSet},

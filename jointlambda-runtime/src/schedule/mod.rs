@@ -2,6 +2,18 @@
 //!
 //! A tick is decided in a [`Cell`] before its run is created. Otherwise one process could skip a tick that another one
 //! starts. The key of the run is made of the tick, so it can be created again after a crash.
+//!
+//! All versions of a workflow share one cell. For a due tick, the version that owns the schedule does this:
+//!
+//! 1. It reads the last run, and decides to start, skip or wait.
+//! 2. It swaps that decision in.
+//! 3. It creates the run. An existing run counts, whatever its version is.
+//! 4. It swaps again, to record that.
+//!
+//! A process that finds 2 without 4 repeats 3 and 4. An older version judges by the owner's next tick, and not by its own.
+//! Otherwise an hourly version would take the schedule from a daily one.
+//!
+//! A sweep costs one request for three rows. A tick costs two writes beside its run, and each version writes once a day.
 
 mod state;
 

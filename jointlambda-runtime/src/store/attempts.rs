@@ -1,5 +1,8 @@
 //! The failed attempts of a call. One row counts those that `retry(…)` repeats, and another one has the faults that
 //! ended a delivery. Their slots say what went wrong, for people who inspect the run.
+//!
+//! After a failed attempt, the execution waits a second for the count, and then continues. Before it leaves the next attempt to
+//! another event, it repeats an unconfirmed count for up to 30 s.
 
 use std::time::Duration;
 

@@ -3,6 +3,10 @@
 //!
 //! A function has their names in its options. A release cannot change the options of a client, or of a sweeper on the lost cloud, so
 //! the home table has the names too. They are the last entry of a [log] of the deployment, whose rows last for ever.
+//!
+//! A sender treats the functions of such a cloud as unavailable, without a request. So a call fails over, or stays open until a
+//! sweep can send it. A function gets the names from `JOINTLAMBDA_BEHIND`. A process that has never read the list invokes only
+//! the home. Events that the lost cloud had accepted before still run there, with the earlier code.
 
 use std::time::Duration;
 

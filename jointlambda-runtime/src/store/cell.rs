@@ -3,6 +3,19 @@
 //! The versions of each day are a [log], and a swap creates the next one. So tables need no further operation, and old
 //! versions expire. The first writer of a day seals the log before. A reader that finds no version of the last week follows the
 //! [anchors], to a version that was written to last.
+//!
+//! A version has a random number, which tells its writer whether a request without a response has won. After the seal, the writer
+//! creates version 0 of the new day, and a reader that comes in between copies the sealed value there. Readers look back seven
+//! days and rows stay for nine, so no writer creates an expired version again.
+//!
+//! | Cell | What lasts | Until |
+//! |---|---|---|
+//! | a series | each new run | that run expires |
+//! | the rules of a limit | each change | for ever |
+//! | a schedule | a pause, its end, a new owner, and a tick that `catch_up` could reach after a week | for ever |
+//! | a schedule without overlaps, whose deadline is over a week | each tick | its run expires |
+//!
+//! Nothing lasts in the key of a limit. Its waiters are open calls, which a sweep sends again.
 
 mod anchors;
 

@@ -1,4 +1,8 @@
 //! The [log](super::log) of a run's compensations.
+//!
+//! `add_compensation` commits a wait of no time, with the value and a random id. Whoever continues from that wait first appends
+//! them here. So a compensation is stored once, before the next call is committed, and a move leaves it where it is. Its note
+//! names its definition, so that a reader can translate it.
 
 use bytes::Bytes;
 use jointlambda_lock::{Hash, Refusal};

@@ -5,6 +5,9 @@
 //! an entry only says where to look. The row expires with its run, and a purge takes it along.
 //!
 //! Earlier releases write no such rows. So readers trust the lists only after a [mark](Rows::mark_all_failures_listed).
+//!
+//! A note beside each end says that its writer keeps these lists, which tells a scan when earlier releases have stopped. Pruning
+//! trusts the lists only for a deployment that has a mark of its own.
 
 use futures_util::future::{BoxFuture, try_join_all};
 

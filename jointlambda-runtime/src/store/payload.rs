@@ -3,6 +3,10 @@
 //! The name of a stored value is derived from its content. So two copies of a function that store the same
 //! value store it once. If two copies have different values, these do not mix: the committed row says which
 //! one counts.
+//!
+//! The variables of a fan-out beyond 1 KB are stored once, so that the branches do not carry them. So is the list of a `for` loop
+//! that is too large for a row, although each iteration still reads that list while its function runs. Without deltas, arguments
+//! of a branch's first call that are too large for an envelope are stored once for each branch.
 
 mod compose;
 mod deltas;

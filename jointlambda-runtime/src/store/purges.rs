@@ -1,4 +1,7 @@
 //! The requests that purge a run from a table which cannot find the run's rows by their prefix.
+//!
+//! A purge first writes a row that says that it has begun, and removes that row after the rows of the steps. A repeated purge
+//! that finds the row scans, because the remaining commits may have gaps.
 
 use super::rows::Rows;
 use crate::{backoff, codec, error::Fault, id::RowKey, runtime::actor::Actor};

@@ -3,6 +3,18 @@
 //! An execution appends *begin*, chunks, and *end* with its value, and reads each row that it passes. Only the execution
 //! that has begun last appends chunks, so text is never mixed. An older one continues in silence, because two that gave up
 //! could use up each other's attempts. If it is the first to end, its *end* has its whole text. The first *end* counts.
+//!
+//! A row for the call's id records where its executions begin to read. The commit of the call does not change.
+//!
+//! | An execution passes | What it does |
+//! |---|---|
+//! | chunks of its call, before its own *begin* | It keeps them, if it resumes. |
+//! | a later *begin* of its call | It appends no more chunks. |
+//! | an *end* of its call | It returns that value. |
+//! | a *begin* of a later run, with other arguments or types | It writes nothing more, because a move has fenced it. |
+//!
+//! In a function with a transaction, each execution counts as having other arguments, so it takes neither the value nor the
+//! chunks of another.
 
 mod cursor;
 mod ending;

@@ -1,5 +1,8 @@
 //! Does the [duties](Duty) for one run, of any version. For a duty that needs the workflow's code, a keeper of another version
 //! moves the run first.
+//!
+//! A run past its deadline fails, or ends as cancelled if a cancellation had begun. That does not depend on what can be read: the
+//! search for the call that the failure names sends nothing, and ends after 30 s.
 
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;

@@ -3,6 +3,10 @@
 //!
 //! A sweep needs no lock, because everything it does is idempotent. Any number of sweeps may run at once,
 //! beside running functions.
+//!
+//! A sweep handles waits first, then runs younger than 8 minutes, then older runs, and at last the ended runs that wait to be
+//! exported. On a cloud, a function on a timer calls `Runtime::sweep_for`, and the same function receives the dead letters.
+//! `docs/internals/recovery.md` says what a sweep does for the runs of each version.
 
 mod export;
 mod keeper;

@@ -2,6 +2,13 @@
 //!
 //! While runs are open, each sweep probes the clouds of the functions that can fail over. When a cloud has become [down](Outages),
 //! the sweep makes the timers of open runs due. The usual scans then send the lost calls again: see `recovery/walk/lost.rs`.
+//!
+//! A probe is an event for the cloud's sweeper, which drops it. A server is asked whether it has workers. A cloud that fails
+//! three tries is *suspected*, and if it still fails in the next sweep, it is *down*. Only these changes and the cloud's return
+//! write the cell of outages. The return also makes those runs due that could not be read meanwhile.
+//!
+//! A scan then sends each call that was dispatched to that cloud before the first failed probe. A call with a `timeout` of over a
+//! minute that has failed over by itself records that after 30 s (`extensions/failed_over.rs`), and is left alone.
 
 use std::time::Duration;
 

@@ -1,6 +1,17 @@
 //! Takes over the runs of definitions that are in the lock file, and have no workers.
 //!
 //! A run moves only when it has something to do. Otherwise each release would cost every run a link.
+//!
+//! A sweep also finishes the cancellations of such runs, and cancels the children that have lost a race. Any mover cancels a
+//! descendant of a cancelled run instead of moving it.
+//!
+//! A run in a call may have no due timer for an hour. So each process visits all open runs of a version once, when it finds the
+//! workers gone. After that it visits those whose timers are due within a minute, because a sender sets such a timer. PostgreSQL
+//! workers do this about every 4 s, if the lock file has another definition. One statement gives the first timer of each such
+//! version, but a quorum has to ask about each version.
+//!
+//! Workers report which versions they take over, and whether they know a run there that cannot migrate. The label `served` of the
+//! metric `open_runs` follows those reports.
 
 use futures_util::{
     StreamExt as _,

@@ -3,6 +3,10 @@
 //! A run row has two times: that of its next scan, and that of its last *recorded* scan. A scan sends a lost call again only if
 //! the call has become due since the last recorded scan. So recording a scan that has not sent a due call delays that call
 //! until its next repetition. That is harmless while repetitions are minutes apart, but not after a gap, when they may be a day apart.
+//!
+//! The pauses between scans grow with the run's age, up to an hour, and a run that only waits is scanned daily. After two hours
+//! without a scan, the next one is recorded only once it has ended. A sweeper that crashes after it has recorded its scan, and
+//! before it has sent anything, delays the run's calls until their next repetition.
 
 use super::keeper::{Access, Keeper};
 use crate::{

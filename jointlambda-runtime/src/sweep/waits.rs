@@ -1,4 +1,8 @@
 //! Handles the due timers of waits and retries.
+//!
+//! A hundred thousand waits may end together. A digest of the whole key spreads their timers over the shards of the run index,
+//! and a sweep continues from 64 of them at once. It spends about a third of its time on waits, and at the end the time that runs
+//! have left over. The timer of a wait leaves the index at its time, even if the run has ended before.
 
 use futures_util::{StreamExt as _, future::BoxFuture, stream};
 use tokio::time::Instant;

@@ -3,6 +3,15 @@
 //! A child's key is committed with its wait, or derives from its place like the id of a call. So all executions start the same run. A
 //! child is started only after its gate row has a body. A process that cancels the child of such a gate creates it
 //! first, so a dispatcher that is slow finds it cancelled.
+//!
+//! In a database, the child's first calls go with its run row (`extensions/outbox.rs`). Otherwise the child's sweeper gets an
+//! event, and dispatches the first continuation. On workers, a queued call of a child reads the mark of a cancellation before it
+//! begins.
+//!
+//! A redrive first redrives the children that need it. Their new runs are *parked*: nothing sweeps or dispatches them until their
+//! waits open, so `at_most` holds.
+//!
+//! The log lines of a child name its own incarnation as their trace.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;

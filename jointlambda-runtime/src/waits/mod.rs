@@ -8,6 +8,9 @@
 //! A wait for a child or a message creates its gate, and then reads its source. The other side writes the source, and then
 //! notifies the gate. So one of the two sees the other. A notification carries no outcome, and one that is late or repeated
 //! only costs a read.
+//!
+//! The execution that dispatches a wait creates its gate in the home table. A time that is over within 2 s needs no gate, if the
+//! execution can wait that long in place. `docs/internals/features.md` says why waits, children and messages are safe.
 
 pub(crate) mod child;
 mod child_key;

@@ -1,5 +1,9 @@
 //! Lets a child ask its parent whether it is still wanted. The parent's workers may be gone, and another version may lack
 //! its definition. All rows that this reads are in the home table, and need no definition.
+//!
+//! Each scan and each move of a child asks whether an ancestor is cancelled, or the child's branch has lost. After a wait of over
+//! two minutes, the child also asks whether its parent has run out of time for it, because the timers of both may be overdue. An
+//! end after `within` counts as a timeout, unless a child with a cleanup has returned.
 
 use futures_util::{TryStreamExt as _, future::BoxFuture};
 

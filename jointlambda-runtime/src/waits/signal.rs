@@ -1,5 +1,9 @@
 //! Signals that arrive in another row than the gate: in the gate of a run that this one continues, or in the row of a
 //! shared signal. `client/messaging/signal.rs` is the other side.
+//!
+//! Several waits in turn may look for a signal that an arm of a `select!` borrows. So each wait has its own gate, marks the
+//! ticket's row as watched, and copies the signal from there. A client that finds the mark walks through the run to the open
+//! wait.
 
 use futures_util::future::BoxFuture;
 use jointlambda_providers::bounds::SLOTS;

@@ -1,4 +1,7 @@
 //! What follows a run from its start: named values, its place in a trace, and the runs that may undo it. It is stored in a [note](super::note).
+//!
+//! The context is a field of `Term`, which run rows, envelopes and gates all have, and `Values::fit` counts its bytes. The option
+//! `context` is in the hash, because a worker that knows no contexts would drop the note, and so must never get such a run.
 
 use std::{collections::BTreeMap, sync::Arc};
 

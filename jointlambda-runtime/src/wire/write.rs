@@ -2,6 +2,8 @@
 //!
 //! The glue commits a wait of no time, with a [`Write`] as one of its variables. The process that continues from that wait makes the
 //! write first. So a crash only delays it, and a move or a redrive carries it along.
+//!
+//! `reply` and `add_compensation` work this way, so only a committed reply or compensation is ever written.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,10 @@
 //! The simulation of a whole service: releases, workers that come and go, outages, and an operator, in virtual time.
 //!
 //! `JOINTLAMBDA_HISTORIES=FROM..TO` chooses the seeds of the histories.
+//!
+//! A seed also chooses the store: a database, a quorum or a cloud's queue. The workflows run with and without lock files. Among
+//! them are a large value that grows, a limit, a cleanup, a function in a real Python process, and a series that holds its state
+//! and has replies, a stream, a limit and compensations.
 
 mod app;
 mod bank;

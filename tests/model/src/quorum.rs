@@ -1,4 +1,4 @@
-//! One row of a quorum, on three stores: what `clouds/quorum` does with it. `docs/internals/quorum.md` has the protocol.
+//! One row of a quorum, on three stores: what `clouds/quorum` does with it. `clouds/quorum/src/lib.rs` has the protocol.
 //!
 //! Each caller makes one request. It may suspect any store at any time and start again, and the write that it gave up
 //! on may arrive later or never. A caller that crashes is one that takes no more steps. From each state, a lone

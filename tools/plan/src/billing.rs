@@ -2,6 +2,9 @@
 //!
 //! An instance with a GPU is billed in whole seconds, and such prices do not add up. So its whole execution is billed
 //! with the call, and its waits for the protocol cost nothing more.
+//!
+//! That bill is averaged over the distribution of the call's times. `base/providers/src/bill.rs` prices an execution, also for
+//! the meter and the web UI.
 
 use jointlambda_providers::Instance;
 use jointlambda_runtime::definition::FunctionDef;

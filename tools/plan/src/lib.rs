@@ -13,6 +13,9 @@
 //!
 //! Times are averages, which add up. Quantiles do not add up: for these, `PROGRAM plan` runs the plans on
 //! embedded clouds.
+//!
+//! Tests hold the predictions for chains and maps to 2 % for the mean time, 5 % for the 95th percentile, and 1 % for the price.
+//! Waits are rough: their price is that of a write to the run's row.
 
 mod allowed;
 mod billing;

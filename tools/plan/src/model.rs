@@ -3,6 +3,18 @@
 //! It follows the protocol (`docs/internals/protocol.md`). A long function reads its row while the user's code runs, commits
 //! its continuation, and invokes what follows. At its end, a branch arrives at the row of its fan-in, and the
 //! last branch continues from there.
+//!
+//! A call depends on one place, and the way from one call to the next on two. So a run is a sum of factors with one or two
+//! variables each, and a maximum where unlike branches meet.
+//!
+//! - Consecutive calls of `pure` functions have one invocation and one row. A plan that puts them on different clouds pays for
+//!   both, and for the way between the clouds.
+//! - A process has the memory of the largest function that it runs. The plan compares each call only with the next one, but a
+//!   real process compares all calls that it may run. So the plan takes three calls with 512, 1,024 and 2,048 MB to share a
+//!   process, although the third gets its own. A call takes the time of its own size, also in a larger process.
+//! - `fusion = false` counts only if the command names the settings, with `--apply` or `--target`.
+//! - `first_ok` over a list waits for the fastest branches if the workflow has their number as a literal, as in `first_ok(1, …)`.
+//!   Otherwise the plan takes it to wait for all.
 
 mod hops;
 

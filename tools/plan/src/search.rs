@@ -4,6 +4,9 @@
 //! front over all eliminated variables. More time or cost in one part never makes the total smaller, so a
 //! point that is beaten there can be dropped. A workflow function is code without `goto`, so only few
 //! variables are open at a time.
+//!
+//! The result is the same as that of trying every plan (`tests/plan/exact.rs`). But if too much depends on a few functions, the
+//! planner tries those on other clouds one at a time, and the output names them.
 
 use crate::{
     front::{Front, Mark, Ways},

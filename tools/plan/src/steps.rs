@@ -1,5 +1,7 @@
 //! The time and cost of each step of the protocol, in milliseconds and US dollars, by the clouds at its two
 //! ends.
+//!
+//! Change this file together with what a step of the runtime writes or sends.
 
 use jointlambda_providers::{Prices, bounds::SLOTS};
 use jointlambda_runtime::{

@@ -4,6 +4,10 @@
 //! An entry stays when its run ends, and a later look removes it. An extra entry does no harm, but a sweep
 //! would never find a run without one. So a row records the version of its own entry, and that version is
 //! removed only after the row has moved to another entry.
+//!
+//! A sweep moves a row only from the version that it has read. So if two sweeps move a run at once, at worst one extra entry is
+//! left. A sweep reads the rows of leftover entries and removes those entries, 128 at a time, until it has passed them all. If
+//! that takes over 30 s, it first handles the due runs that it has found.
 
 use std::{
     collections::VecDeque,

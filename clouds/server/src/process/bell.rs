@@ -5,6 +5,13 @@
 //! ring has told of, and a false one costs a read.
 //!
 //! Rings pass a pooler, but nobody can listen through one. So the bell connects to a direct address, if the settings name one.
+//!
+//! A process rings after the commit of an event, an end, a reply or a chunk, unless its own workers or clients take the news.
+//! Each schema has a channel.
+//!
+//! A frozen listener keeps the server from dropping notifications. So its session ends after 30 s, and no process rings while
+//! over 1 % of the server's queue is full. On a Unix socket, PostgreSQL cannot end a session whose socket is full, so only the
+//! second rule helps there.
 
 use std::{
     collections::BTreeSet,

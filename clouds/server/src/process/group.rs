@@ -2,6 +2,10 @@
 //!
 //! A group covers the ordinary case of each write. What it does not write, the caller sends alone, with the
 //! statement that knows all cases. Nobody is answered, and no event is handed off, before the commit is confirmed.
+//!
+//! A group takes new rows with their events, arrivals at rows of up to 8 slots, the outcomes and timers of waits, the ends of
+//! runs, and the removal of finished events. It leaves out a row that exists, a second write of one key, and a write of over
+//! 64 KB. After an error, or 100 ms at a lock, all its writes go alone.
 
 mod statement;
 

@@ -2,6 +2,9 @@
 //!
 //! While the queue has no backlog, the workers accept *hand-offs*: the sender stores an event as leased, and passes it
 //! on when the commit is confirmed. If the process dies, the lease runs out like any other.
+//!
+//! Such an event returns to the queue if it finds no room within 20 ms, or if the response to its commit is lost. The events with
+//! which parents and children reach each other's sweepers are handed off too.
 
 use std::{
     collections::BTreeSet,

@@ -3,6 +3,8 @@
 //!
 //! A result is looked for after about a tenth of the time that it has been awaited. The pauses are powers of two, and end at their
 //! multiples, so that many rows fall due together.
+//!
+//! Those pauses are 4 to 256 ms, or at least 64 ms while rings come. A reply or a chunk is looked for every 64 ms.
 
 use std::{
     collections::{BTreeMap, HashMap, hash_map::Entry},

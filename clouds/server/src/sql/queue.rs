@@ -3,6 +3,9 @@
 //!
 //! No write here waits for the disk. In the worst case, a crash of the server loses a lease or the removal of
 //! an event. Then the event is delivered once more.
+//!
+//! The first 256 branches of a fan-out queue like any call. Workers take the other branches only when nothing else is due, so a
+//! small run does not wait for them. After 10 minutes, one more of them becomes an ordinary event every second.
 
 mod cursors;
 mod holder;

@@ -3,6 +3,13 @@
 //! value reads another one.
 //!
 //! `+ 0` keeps a condition from the index of its column. For an empty table, that looks as good as the primary key.
+//!
+//! The table's pages are filled completely. Nearly every update changes an indexed column, so room beside a row would save
+//! nothing.
+//!
+//! A distributed PostgreSQL would need READ COMMITTED, `for update skip locked` over the whole queue, array columns, `ctid`,
+//! advisory locks, range scans of keys, and several writes to one table in a statement. And each group commit would be a
+//! distributed transaction.
 
 /// All columns of a row.
 macro_rules! columns {

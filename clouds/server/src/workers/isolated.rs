@@ -4,6 +4,9 @@
 //!
 //! The child is the same program, started with the same arguments. Its standard input is a socket, which
 //! carries the event to the child and the result back. The child ends when the parent does.
+//!
+//! A death of the child counts as a failed delivery, and other deaths of workers do not count. A program that does not wait for
+//! the end of its workers isolates an event only after its second loss.
 
 use std::{
     collections::BTreeMap,

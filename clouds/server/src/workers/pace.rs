@@ -1,4 +1,6 @@
 //! How soon workers poll the queue again, if they have room.
+//!
+//! The pause is 5 to 100 ms.
 
 use std::{
     mem,

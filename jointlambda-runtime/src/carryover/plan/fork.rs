@@ -1,4 +1,9 @@
 //! Plans a run under a new key, from a call of another one.
+//!
+//! `source/call.rs` follows the commits up to the call, in the newest run of the key first. The row of a reply names the step
+//! that gave it. So the fork gets the replies of the steps on that way, and gives the later ones itself. It gets all messages
+//! with their ids, but not the entry that closes them. Its record and its run row are written last, and the digest of its input
+//! covers the source, the step and the edits.
 
 use futures_util::future::BoxFuture;
 use thiserror::Error;

@@ -1,5 +1,8 @@
 //! Reopens the branches whose failure or `Err` has ended a run, if they had ended before a move or a redrive. The run began with
 //! only their values, and the rows of the earlier run say which calls returned those.
+//!
+//! The note of a repaired run names the branches with a given result, and the search leaves those out. A release that does not
+//! know this note would make their calls.
 
 use std::mem;
 

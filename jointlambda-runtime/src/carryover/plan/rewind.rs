@@ -1,4 +1,7 @@
 //! Goes back to steps that have failed. What has followed them runs again, and the other branches keep their results.
+//!
+//! This collects what is left as a redrive does, but ignores the outcomes of the named steps and of the fan-ins around them. Each
+//! of those is read from the last run that has reached it (`source/timeline.rs`).
 
 use std::{collections::BTreeMap, mem};
 

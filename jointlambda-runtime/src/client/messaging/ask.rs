@@ -1,4 +1,7 @@
 //! Sends a message, and waits for its reply.
+//!
+//! The sender reads the row of the reply, and then the run. If the run has ended, it reads that row once more. The row is named
+//! after the position of the message, under the run's first incarnation.
 
 use std::{pin::pin, time::Duration};
 

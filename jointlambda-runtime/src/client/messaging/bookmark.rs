@@ -1,4 +1,15 @@
 //! Names a part of a stream, so that another follower can continue after it.
+//!
+//! A bookmark has the position of a row and its writer, so a follower that starts from one first checks that row. An index alone
+//! shows only whether the row exists. A bookmark also has the number and the start time of its run, and a run of a series is new
+//! to the follower if either is higher.
+//!
+//! Two writers are reserved for HTTP responses that end during a search (`search.rs`):
+//!
+//! - The writer 0 says how far the search has come, with a run's number in the place of the index. If that run turns out to be
+//!   new, a restore has come in between, and the search begins again at the first run.
+//! - The writer 1 names the start of the run that was reached, and fails the check of its row. It is used after a long search,
+//!   after eight runs without parts, and if a read breaks off.
 
 use std::{fmt, str::FromStr};
 

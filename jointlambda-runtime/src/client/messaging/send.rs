@@ -1,4 +1,7 @@
 //! Sends messages to a run by its key.
+//!
+//! The sender checks the type against the run row, which lists the topics. It never appends behind the entry that closes the log.
+//! `docs/internals/features.md` says why no message is lost.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;

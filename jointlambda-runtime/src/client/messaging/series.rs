@@ -3,6 +3,16 @@
 //! A sender records for its message id the run at which it begins. From there it tries each run in turn, and leaves one only
 //! when that can never take the message: its log is closed. So every repetition of the send ends at the same run. A run is
 //! started only when the one before it has ended, or by that run itself, and begins with that run's unread messages.
+//!
+//! `docs/internals/features.md` has the protocol and its common races. These are the rarer cases:
+//!
+//! - A send is repeated after its recorded run was removed. That run had ended long before, so the sender looks for its message
+//!   in the next one.
+//! - A send is repeated after the series was purged. A cell names the run at which the series began anew, and the id gets a
+//!   second row. So does the same id on another topic.
+//! - A repair is repeated after a handover. A cell for the repair names the run that has its record.
+//!
+//! `detach(Successor)` starts the next run, and then advances the cell.
 
 mod hold;
 mod pursuit;

@@ -3,6 +3,14 @@
 //! An answer is an arrival in the gate row of its wait, and the first one counts. If a client's arrival makes
 //! the gate due, that client continues the run, as the last branch does at a fan-in. If the client crashes
 //! before that, the wait is still in the run index, and a sweep continues the run.
+//!
+//! A ticket names a run, one of its waits and a slot of the gate. After a redrive, it leads on to the run that continues its own.
+//! The client first reads the run, because a run that has ended takes no signal. A client of another version leaves the
+//! continuation to the sweeper of the run's own version.
+//!
+//! If a run waits for the first few signals and too few come in time, timeouts fill only as many slots as necessary. A signal to
+//! another ticket of that wait then finds a free slot, but also that the time is over, and so comes too late. Signals are never
+//! stored as objects, and those of one wait share 48 KB.
 
 use std::iter;
 

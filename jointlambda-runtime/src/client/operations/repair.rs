@@ -1,4 +1,23 @@
 //! Repairs a run: tries the edits, records them, and then redrives the run, moves it, or commits its open call.
+//!
+//! 1. The client reads where the run is, and then the records. It stops if a record with its id has taken effect.
+//! 2. It tries the edits. For a redrive or a move, that is a part of the plan. A dry run ends here.
+//! 3. It appends a record with a random mark to a log of the run's first incarnation (`edit/records.rs`).
+//! 4. It redrives the run, moves it to its own definition, or commits the open call.
+//!
+//! The deciding write carries the mark. That write is the creation of the next run's row, whose note has the mark, or the commit,
+//! whose stamp has the mark as its event. So whether a repair took effect is read from that row, and is never stored. The edits
+//! are made again for the new run, because tickets name it. If they then reach other steps than the record says, no run is
+//! created.
+//!
+//! | Race or crash | Result |
+//! |---|---|
+//! | Two repairs meet, or a repair and a redrive. | The creation of the new run decides, and not the link. |
+//! | The client crashes after the record. | The record never takes effect, and a repetition appends another. |
+//! | The client crashes during the move. | A sweep finishes the move without the edits, and the record says so. |
+//! | The function returns, or the run is cancelled, during `--give`. | The call's home row decides. |
+//! | The client crashes after that commit. | It has made the run's scan due, so a sweep dispatches what follows. |
+//! | The client crashes between the repair of a child and the redrive of its parent. | The child is parked, and a repetition redrives the parent. |
 
 mod back;
 

@@ -1,4 +1,7 @@
 //! Reads the variables that a workflow publishes with `show(…)`. They are in every commit, so this needs no worker.
+//!
+//! The macros keep the shown variables live in each commit outside of branches. The client follows those commits, and leaps over
+//! iterations as a sweep does (`recovery/walk/resting.rs`).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! Starts a run in the caller's transaction.
+//!
+//! The run row is inserted together with its events. If the run begins with more than plain calls, the event goes to the sweeper.
 
 use std::{marker::PhantomData, sync::OnceLock};
 

@@ -1,4 +1,15 @@
 //! The dispatch of several events. A throttle slows it down, and does not make it send an accepted event again.
+//!
+//! If no cloud of a function has room, the sender does this:
+//!
+//! 1. It slows down, as `failover/pacing.rs` describes.
+//! 2. When a third of its time is left, or 10 s if that is more, it hands the rest to the sweeper
+//!    (`extensions/relay/hand_on.rs`).
+//! 3. At the end of its time it gives up. If no event was accepted, its own event fails and is delivered again. Otherwise a sweep
+//!    sends the rest.
+//!
+//! A sweep normally leaves a call with a long `timeout` to its platform first. So a sender that knows that no platform has the
+//! call marks the run's timer with `note_unsent`, and the next sweep sends all open calls of the run.
 
 use std::time::Duration;
 

@@ -1,4 +1,17 @@
 //! Fan-outs with `at_most(n)`, in which each arrival starts one more branch. `wire/at_most.rs` says which branch that is.
+//!
+//! The write that fills a slot also stores the number of the arrival. So an execution that repeats an arrival after a crash
+//! starts the same branch. Stores bill these numbers, so only fan-outs with a limit have them. A sweep reads from the arrivals
+//! which branches have started, and when, and sends those again that have been open for too long.
+//!
+//! A branch that had to wait costs two reads. One is for its first arguments, which the fan-out has stored in up to 64 parts. The
+//! other is for the run's state, because a run that has failed or was cancelled starts nothing more.
+//!
+//! - At most `n` branches are in flight, whatever is lost. But one branch may have several executions, like any call.
+//! - If the branches arrive in several rows, fewer than `n` may run, because a row with slow branches holds back those that
+//!   follow from it. That does not happen with `fail_fast`.
+//! - `race!` and `first_ok` leave calls running, so the macros refuse them in such a branch. A call with `within` is stopped when
+//!   its time is over, and that time begins with its branch.
 
 use std::collections::BTreeMap;
 

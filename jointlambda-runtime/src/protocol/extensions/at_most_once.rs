@@ -1,5 +1,14 @@
 //! Calls with `at_most_once`: a row records that an execution has begun the call, and no other execution begins it
 //! again. A call that has moved, or was redriven before it began, uses the row of the run that it came from.
+//!
+//! An execution first reads the call's home row. Then it creates that second row, which says which execution has begun, and until
+//! when that execution may run. An execution that finds the row of another one never runs the function. Until the time in the row
+//! is over, its delivery fails, because the first execution may still commit. After that time, the call fails as *interrupted*.
+//! That is a fault of the function which no further delivery can fix, so `catch` gives it as an `Err`. Both executions may then
+//! try to commit, and the home row decides.
+//!
+//! A redrive, a repair and a fork read the second row of each call without a result (`carryover/plan/unknown.rs`). They refuse if
+//! that row exists, unless its slot says that the function has returned an `Err`.
 
 use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},

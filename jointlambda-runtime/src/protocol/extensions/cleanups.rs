@@ -1,4 +1,8 @@
 //! Cleanups, which undo the effects of a run that has ended without a value. `recovery/cleanup.rs` starts them.
+//!
+//! In a workflow with compensations, each call reads the run row before its function begins, and begins only if the run is open.
+//! The context of each descendant names such a run, so the descendant's calls read that row too. So no call depends on a
+//! cancellation that is still on its way.
 
 use super::{delivery::sweepers::SweeperOf, related_runs};
 use crate::{

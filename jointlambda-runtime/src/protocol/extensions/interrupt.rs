@@ -1,4 +1,8 @@
 //! Calls with `interrupt`: they end when their outcome no longer matters.
+//!
+//! At each interval, the execution reads the call's home row and the rows of the races around it. An outcome that it finds is
+//! treated like one that is read before a call. So if an earlier delivery of the event has committed that outcome and crashed,
+//! this execution dispatches it.
 
 use std::{iter, time::Duration};
 

@@ -4,6 +4,17 @@
 //! second function, and so on, until the glue returns something other than a call of the line: a call with an
 //! effect, branches, a wait, or the end. Only that is committed. So every rule for a step also holds for
 //! a line, and after a crash the next execution starts again with the first call.
+//!
+//! Two executions may leave a line by different arms of an `if`. The commit decides which one counts, before anything with an
+//! effect begins.
+//!
+//! - The calls of a line are in one branch and outside of `catch`. Their functions are `pure`, are not `isolate`, and have equal
+//!   `on`, `failover`, `cpu` and `gpu`. The macros record that in `NodeDef::line`, which is part of the hash.
+//! - If every way through a line ends its branch or run, the first call is a tail call. All executions read the same table, so
+//!   none stops in the middle of a line.
+//! - An attempt of `retry` that does not fit into the execution postpones the whole line, under the name of its first call.
+//! - The platform gives the first function the time of the longest way through the line, and the largest memory (`LineDef`).
+//! - For reports, the row records which calls ran, when each returned, and how often each was tried.
 
 use super::FunctionState;
 use crate::{

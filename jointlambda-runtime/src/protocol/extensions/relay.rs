@@ -1,5 +1,8 @@
 //! Relays, which start a wide fan-out. A relay is an event that brings a part of the branches, and starts them as a fan-out of
 //! its own. So the time to start all branches grows with the logarithm of their number.
+//!
+//! Up to 64 relays, or in some shapes twice as many, each start a part of the branches. A relay with more than 256 calls uses
+//! relays in turn. Branches that begin with waits are relayed like those that begin with calls.
 
 pub(super) mod hand_on;
 

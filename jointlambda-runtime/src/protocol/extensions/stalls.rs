@@ -3,6 +3,8 @@
 //! An open call looks the same whether its function is running or could not be invoked. Only the process that got the error knows,
 //! so that process leaves an entry in the run's [log of stalls](crate::store::stalls). This happens only after a fault, and the
 //! fault is handled in the same way whether or not the entry is stored.
+//!
+//! The log is in the home table, or in the process's own table if the home table denies the write.
 
 use std::time::Duration;
 

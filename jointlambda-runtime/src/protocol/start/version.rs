@@ -1,6 +1,17 @@
 //! Refuses to begin a run on a version that nothing would continue. Runs that exist are not affected, nor are the runs that they start.
 //!
 //! A client on a cloud also records here that it uses its version, so that no release prunes that version.
+//!
+//! - On PostgreSQL, each worker that starts makes its version the *last release*. If that release has no workers for two minutes,
+//!   a version with workers takes its place. A version without workers starts runs only if it is the last release, or if workers
+//!   report that they migrate all its runs.
+//! - On a cloud, the check before a prune leaves a lasting row for the version. A client that finds the row invokes its own
+//!   sweeper, and refuses if the platform denies that. So a rollback need not remove the row.
+//!
+//! A version can still be retired just after a start. That run is stranded like any other open run of its version.
+//!
+//! A service or the CLI records its use with its first start, redrive or fork, and then every 24 hours. Functions, sweepers and
+//! workers leave no such mark.
 
 use std::time::Duration;
 

@@ -3,6 +3,13 @@
 //! A call is due at [times that double](crate::runtime::resend_policy), which count from the end of its [backlog](super::backlog).
 //! It is also due once when its cloud has become [down](crate::runtime::outages). A due call is left alone if a queue, a limiter or
 //! its own row has it.
+//!
+//! Before a scan sends more than eight calls for their age alone, it reads them again after 5 s. If any of them has committed,
+//! they stay due for the next scan.
+//!
+//! A sweep can be wrong in two ways. A call that waits behind the calls of other runs, while none of its own run commits, is sent
+//! again like a lost one. And a platform may be about to deliver a short call again when a sweep sends it. The function then
+//! begins once more than necessary.
 
 use std::{future::ready, pin::pin, sync::atomic::Ordering::Relaxed, time::Duration};
 

@@ -1,5 +1,9 @@
 //! Waits in a walk. A wait is not open work: it has its own row in the run index. A walk creates a missing
 //! row, and continues from a wait that is over if nothing else has.
+//!
+//! The walk continues from a wait once that has been due for over a minute. If only waits are open, the run's next scan is a
+//! minute after the first of them ends, and at least once a day. A signal may arrive during such a scan, so the sweep reads the
+//! gates again after it has postponed the next scan.
 
 use super::{Found, Purpose, Walker};
 use crate::{

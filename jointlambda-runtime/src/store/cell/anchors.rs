@@ -2,6 +2,8 @@
 //!
 //! They are in logs. All rows of such a log expire on one day, and the log is named after that day. Only five days can be
 //! chosen at any time, so a reader finds all logs in one request, whichever deadlines their writers had.
+//!
+//! A log expires within 128 days, within 2,048 days, or never. An anchor holds three numbers, and no data of a run.
 
 use std::collections::BTreeSet;
 

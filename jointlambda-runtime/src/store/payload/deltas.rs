@@ -1,4 +1,26 @@
 //! Stores what a step has changed in its large values, and reads such values.
+//!
+//! Unless the settings have `deltas = false`, a large variable is serialised as a list of pieces (`wire/delta.rs`). A piece is a
+//! part of an object of the run, or a few bytes in place. Before the commit, the execution compares each such value with the
+//! values that it has read (`diff.rs`), and puts the new bytes into one object (`compose.rs`). An argument becomes a delta only
+//! if most of its bytes are known.
+//!
+//! - Reading takes one round trip, because no piece refers to another list. A list that is too large for its envelope is an
+//!   object itself, and takes a second one.
+//! - A value has at most 16 objects and 64 pieces. At that bound, the new object takes in the smallest ones. It also takes in an
+//!   object of which the value uses less than a quarter, and one that is on another cloud than the next call.
+//! - Nothing counts references. Objects belong to an incarnation, and are deleted with it. A redrive or a move reads the whole
+//!   value.
+//!
+//! Chunks that are cut by content would need no earlier value, but they cost more. The table shows a step that adds 2 KB to a
+//! list of 1 MB, and lends the list to the next call. It assumes $5 for a million puts and $0.40 for a million gets, as on S3 and
+//! OSS.
+//!
+//! | Method | Written | Hashed | Dollars for a million steps |
+//! |---|---|---|---|
+//! | whole values | 2 MB in 2 puts | 4 MB | 11 |
+//! | chunks of 16 KB | 32 KB in 2 puts | 3 MB | 36 |
+//! | deltas | 6 KB in 1 put | 1 MB | at most 11, and 5 in a process that has the objects |
 
 use std::collections::HashSet;
 

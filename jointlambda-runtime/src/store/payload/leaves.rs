@@ -6,6 +6,11 @@
 //!
 //! The rows are laid out before any branch has returned, so the size of a slot is a guess. Branches that take small values are
 //! expected to return a number. Branches that take large ones are expected to return one, and to leave a reference in their slot.
+//!
+//! A write unit has 1 KB on AWS, and 4 KB on Alibaba Cloud. So if the branches return numbers, one row serves up to 54 branches
+//! on AWS and 128 on Alibaba Cloud, and a leaf of a wider fan-in has up to 26 and 111 slots. In a wide map, an output of up to
+//! about 120 bytes stays in its slot on AWS, and one of about 110 bytes on Alibaba Cloud. The number of slots is committed with
+//! the fan-out, and is serialised in its frame.
 
 use std::{collections::BTreeSet, iter};
 

@@ -2,6 +2,10 @@
 //!
 //! Its row says so. That row expires, perhaps before any sweep has failed the run. So a lasting cell says that the series has
 //! a state: from its first run until one returns without a successor, or until a reset.
+//!
+//! A sender stops at such a run if the run has no successor. A slot of the run row decides between a redrive and a reset, so two
+//! runs never continue it. If that redrive may never finish, a reset first creates the redrive's run, with nothing to do
+//! (`carryover/forestall.rs`). The held run stays in the run index until a lasting cell names it.
 
 use futures_util::future::BoxFuture;
 use jointlambda_providers::{bounds::FOR_EVER, deployed::RUN_FAILED};

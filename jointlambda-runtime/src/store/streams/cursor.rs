@@ -1,4 +1,8 @@
 //! A place in a stream. A failover may lose the rows before it, and other rows may take their positions.
+//!
+//! So after a restart of the database, writers and followers check who has written the last row that they have passed. If that
+//! row is gone or has another writer, it is lost. A writer then fails, so that its call begins again, and a follower reads from
+//! the start.
 
 use super::{Entry, StreamRows, page_after};
 use crate::error::Fault;

@@ -1,4 +1,7 @@
 //! Reads the *end* of a call, which may have hundreds of further rows.
+//!
+//! Those rows are outside of the log, and are written before the *end*. A follower keeps the rows that it has read if a read
+//! fails or times out.
 
 use std::mem;
 

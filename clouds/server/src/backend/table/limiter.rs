@@ -1,4 +1,8 @@
 //! Limits in tables of their own (`limits.sql`).
+//!
+//! Only a program with a limit creates them. One SQL function locks the row of a key, applies a batch of requests, and moves the
+//! invited waiters into the table of events. Workers call it for each key whose next token or lapse is due, and delete idle keys.
+//! A function that can run on another cloud is invited through the sweeper.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! Creates rows in a transaction of the user.
+//!
+//! The insert is `on conflict do nothing`, which leaves an existing row unlocked. A database is identified by its name and the
+//! start time of its server. `docs/internals/features.md` says why a function's transaction is safe, and
+//! `tests/model/src/transactions.rs` checks that.
 
 use jointlambda_runtime::{
     backend::{Created, Fence, Invocation, NewRow, Param, Row, Sql, StoreError},

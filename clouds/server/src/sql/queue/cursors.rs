@@ -2,6 +2,8 @@
 //!
 //! Finished events stay in the index until a vacuum, which an old snapshot can put off for hours. So a poll begins
 //! where the last one ended. An event whose commit was slow can appear before that, so some polls rewind to the start.
+//!
+//! A rewind comes once a second, for commits that took over 250 ms, and less often if an old snapshot makes it slow.
 
 use std::{
     collections::HashMap,

@@ -1,4 +1,7 @@
 //! Reads the rows of a stream for a follower, and decides which run of a series comes next.
+//!
+//! If there are no further rows, the reader reads the run, and waits with `Table::watch`. PostgreSQL looks for the rows of all
+//! waiters of a process in one statement, and the other tables poll each row.
 
 use std::{collections::VecDeque, ops::ControlFlow, time::Duration};
 

@@ -6,6 +6,19 @@
 //! it is full or has waited long enough. That execution then runs the function, and decides the outcome of each
 //! member separately. A member that cannot be committed together with the others is sent alone. A sweep also
 //! sends a lost call alone.
+//!
+//! The rows are in the table of the function's cloud. The slot of a member follows from a digest of its step's name. If two names
+//! have the same digest, the slot's value shows whose it is, and the other call goes to another row. A row refuses an arrival in
+//! the same atomic write if it has `size` members or a body, and a closed row stays closed. So a repeated arrival visits the same
+//! rows, finds its slot filled, and changes nothing.
+//!
+//! The call that fills the last slot invokes the function for the row at once. The call that fills the first slot invokes the
+//! function with a time, `wait` later, until which that execution sleeps. An execution that finds its slot filled repeats this,
+//! because the one that filled the slot may have crashed. Until such a repetition, or a sweep of their own runs, the members then
+//! wait for longer than `wait`.
+//!
+//! Batch rows belong to no run, hold no values, and expire with the rows of the run that has opened them. Calls on both sides of
+//! the boundary between two epochs do not share a row.
 
 use std::collections::VecDeque;
 

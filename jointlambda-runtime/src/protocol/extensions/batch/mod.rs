@@ -1,4 +1,17 @@
 //! Flushes a batch: runs the function on its members, and commits the outcome of each member separately.
+//!
+//! 1. The execution reads the row and *seals* it, by creating its body with the id of this event. The other events for the row
+//!    stop.
+//! 2. It reads which members are committed, and continues from those that an earlier delivery of this event has committed. It
+//!    ignores the other committed members, and those past their deadline.
+//! 3. It runs the user's function once, on the arguments of the rest.
+//! 4. For each member it runs the glue, commits and dispatches, in the name of the batch's event.
+//!
+//! The open members are sent alone, as ordinary calls, if the function fails on the whole batch, if the glue of a member fails,
+//! or if the platform dead-letters the event. So a batch and a lone execution may both run a member, and the commit decides.
+//!
+//! A redelivered batch continues from every member that it has committed. If those are branches of one fan-in, the function after
+//! the fan-in may be invoked as often, and finds its row.
 
 pub(crate) mod gather;
 pub(crate) mod placement;

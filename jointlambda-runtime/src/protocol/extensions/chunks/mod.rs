@@ -1,6 +1,12 @@
 //! An event that brings the calls of several branches. They run concurrently, as if each had its own event.
 //! The calls that end their branches arrive together, when all calls have ended. The others continue one by
 //! one.
+//!
+//! Each call is a step with its own home row, and names do not show chunks. So a sweep sends a lost call alone, and a redriven
+//! run makes new chunks of what is left. A line counts as one call of a chunk.
+//!
+//! A chunk has at most as many branches as one conditional write can fill slots (`Limits::slots_per_write`), and as fit into an
+//! envelope.
 
 pub(crate) mod arrive;
 pub(crate) mod send;

@@ -4,6 +4,21 @@
 //!
 //! The event may be refused, be lost, or come twice. Nothing depends on it: a sweep also continues from the
 //! wait, up to a minute later.
+//!
+//! The execution that creates the gate sends the event. If the wait is longer than the cloud can delay an event, a sweep sends it
+//! that much before the end. An event that comes up to 10 s early waits in place.
+//!
+//! | Cloud | How it delays an event | At most |
+//! |---|---|---|
+//! | AWS | `DelaySeconds` of an SQS queue, which feeds the sweeper | 15 minutes |
+//! | Alibaba Cloud | the header `x-fc-async-delay` of the invocation | 1 hour |
+//! | PostgreSQL | an event that is hidden until then | 7 days |
+//! | embedded | a timer of the process | as on the cloud that is embedded |
+//!
+//! On PostgreSQL every wait gets such an event in its last 3 minutes, whether it is precise or not.
+//!
+//! No emulator shows how exactly SQS and Function Compute keep the time. The documentation of Function Compute 3.0 has the
+//! header. If the service ignores it, the event comes at once and changes nothing, and precise waits end with the next sweep.
 
 use std::time::Duration;
 

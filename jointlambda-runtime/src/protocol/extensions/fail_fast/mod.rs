@@ -4,6 +4,9 @@
 //! makes the fan-in due at once. The fan-in commits under its own name, so it does not matter how many arrivals do that.
 //!
 //! The slots decide. The *stop row*, which the fan-in writes first, only saves each loser a read of all of them.
+//!
+//! A fan-out with `fail_fast`, at most 128 branches and no `at_most` does not come here. It is a race that needs all its branches
+//! to be `Ok`. The frame marks the form of this module by a last variable.
 
 pub(crate) mod turns;
 

@@ -5,6 +5,8 @@
 //!
 //! So such a branch first takes a *turn*: a slot in the first row of turns that is not full. Its number there is its place
 //! in `wire/at_most.rs`. The slot holds the branch's index, so every execution of the branch finds the same turn.
+//!
+//! A turn costs a read and a write, and makes the branches start in the order of the list.
 
 use bytes::Bytes;
 use jointlambda_providers::bounds::SLOTS;

@@ -2,6 +2,14 @@
 //!
 //! A waiter joins its page before it reads the cell. A process that marks a queue as empty reads the page again after the swap. So one of the
 //! two sees the other, and no waiter is forgotten. While calls wait, the cell names one delayed event, which sends the next.
+//!
+//! - That event comes at the next token or lapse, and within 30 s. A request of another deployment takes the event over, and each
+//!   scan of a waiter's run replaces one that is overdue.
+//! - Sweeps send an open call again, at growing intervals. A waiter then keeps its place.
+//! - Any version can invite. A waiter names its deployment, whose sweeper sends the call. If that sweeper may not be invoked, the
+//!   reservation is returned at once.
+//! - Behind waiters, a new call queues without a swap.
+//! - A permit lasts 10 s longer in the cell than for its holder, because clocks may differ by that much.
 
 use std::time::Duration;
 

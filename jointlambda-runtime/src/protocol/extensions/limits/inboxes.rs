@@ -2,6 +2,10 @@
 //! requests. So a busy key serves many requests with one swap, where each would otherwise lose to all others.
 //!
 //! An inbox has [pages](super::pages), like a queue. Its cursor is among the queues of the cell, at a priority that no call has.
+//!
+//! A swap applies the posted leaves first. A poster is admitted if the cell then has its permit, with a lease from the time of
+//! the request or later. For a rate alone, the cell lists the last 256 admitted slots. A posted entry that is older than a lease
+//! is refused.
 
 use std::ops::RangeInclusive;
 

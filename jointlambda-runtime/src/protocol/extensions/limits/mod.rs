@@ -1,5 +1,34 @@
 //! Limits across runs. An attempt takes a permit before its function begins. Without one, its call is stored, and sent
-//! again in its turn. `docs/internals/limits.md` says why each step is safe.
+//! again in its turn.
+//!
+//! # An attempt
+//! 1. The execution reads the row of its call. If the call is committed, the execution takes no permit.
+//! 2. It evaluates `limit` on the arguments, and *enters* under a random id. So a duplicate needs a permit of its own.
+//! 3. If it is refused, the call is now a *waiter*, and the event is done.
+//! 4. Otherwise it runs the function, and renews the permit's lease. It drops the function when the lease ends by its own
+//!    monotonic clock, counted from before the request. So the function has stopped before the store gives its permit away.
+//! 5. It commits, and *leaves*.
+//!
+//! When a key has room, it *invites* its first waiter: it reserves a permit and the cost, and sends the call. An invitation names
+//! its key, so a call that is committed, cancelled or past its deadline leaves at once. A reservation lapses like a permit, or
+//! within seconds once its version has no workers. A waiter whose version has no workers is sent without a reservation, and waits
+//! in that version's queue, where a move or a cancellation finds it.
+//!
+//! `Limiter` in `backend/limiter.rs` is the contract of the store. PostgreSQL has tables for it, and every other table uses
+//! `cells.rs`. The hash of a definition covers whether a function has a limit, and only such definitions send the tasks `Invited`
+//! and `Limit`.
+//!
+//! # Designs that would not work
+//! - Permits as a wait in the workflow would not count retries and duplicates.
+//! - The leases of PostgreSQL's queue cannot be counted instead. Events are sharded by run, an expired lease stops no function,
+//!   and every poll would pay.
+//! - With delayed redelivery, 100,000 waiters would poll, in no order.
+//! - With a workflow as the limiter, each permit would take several commits, and a cancelled holder would never respond.
+//!
+//! # Tests
+//! `tests/trials/src/limits.rs` is the contract, which runs on embedded clouds, a quorum, PostgreSQL with and without shards,
+//! DynamoDB Local and the emulator of TableStore. `tests/model/src/permits.rs` checks the protocol of a cell in every
+//! interleaving. The simulation in `tests/faults/service` counts the executions and tokens of each key.
 
 mod cells;
 mod inboxes;

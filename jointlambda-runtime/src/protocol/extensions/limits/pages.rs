@@ -1,5 +1,8 @@
 //! The queues of a key that is kept in a cell. A queue is a list of numbered rows, its pages, and a waiter is a slot in one.
 //! Arrivals do not conflict, so a flood of calls joins a queue without a swap of the cell for each.
+//!
+//! Pages are read consistently, and neither they nor the cells are in the run index. A queue in that index would lag, and would
+//! take 16 queries on each cloud.
 
 use std::time::Duration;
 

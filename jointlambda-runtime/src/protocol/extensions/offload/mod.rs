@@ -8,6 +8,32 @@
 //! whole: see [`run_or_offload`].
 //!
 //! Only an execution fails a step for its size, because only that knows its memory for certain.
+//!
+//! # Where work runs
+//! Glue that reads up to 32 KB runs wherever it is due. For larger glue, this holds:
+//!
+//! - A sweeper, a public function or a client runs it while all its glue together takes at most 1/64 of its memory. Otherwise it
+//!   offloads the glue at once, so that no other timer waits.
+//! - A function runs it if it has eight times the size in memory, or if no better function has more. `targets.rs` ranks the
+//!   functions.
+//! - On PostgreSQL, the glue of all executions in a process shares an eighth of the process's memory, and waits for its turn.
+//!
+//! The other jobs of a sweeper are the scan of a run, the outcome of a wait, a move, a cleanup and a dead letter. They share 1/16
+//! of its memory, and each has 128 KB of its own. An export does without the values instead.
+//!
+//! No user function runs in an offloaded execution, so limits and `at_most_once` are not involved. The receiver also commits a
+//! fan-in that otherwise needs no commit, so that no later sweep loads its values. A cancellation therefore fills the row of such
+//! a fan-in too, once it has cancelled the next call, and a redrive and a purge look behind that row.
+//!
+//! # When nothing has the memory
+//! An estimate never fails a step. A step fails if no larger function exists, and either its encoded values alone exceed a memory
+//! limit that the platform enforces, or the work has crashed its function in every delivery. A call also fails if its own
+//! arguments exceed that limit.
+//!
+//! - A scan or a move that crashes the largest function is only logged, and the run's deadline ends the run.
+//! - Offloaded work that exceeds the `timeout` of its function is sent again until the run's deadline.
+//! - Memory that the glue allocates for itself is not known beforehand.
+//! - A redrive, a repair and a fork hold what is left of the run in the memory of their client.
 
 pub(crate) mod fan_in;
 mod targets;

@@ -6,6 +6,10 @@
 //! The fan-in cannot derive which waits are open in the branches. So a wait enlists in a row of each race around it,
 //! and then reads their join rows. The fan-in reads that list after its join row is due. One of the two sees the other,
 //! and cancels the wait's timer.
+//!
+//! The first call of a branch skips that read, except in a `select!`, and in a repeated delivery or attempt. A loser may still
+//! begin one call, if the race is decided between that call's read and its start. A line of `pure` calls runs to its end. A
+//! signal for a wait that has lost comes too late.
 
 use futures_util::future::{BoxFuture, try_join_all};
 use jointlambda_providers::bounds::SLOTS;

@@ -7,6 +7,19 @@
 //!
 //! Executions may read the row at different times, and see different arrivals. So which branches count is committed
 //! once, together with what follows, under the fan-in's own name.
+//!
+//! A race has one join row, and so at most 128 branches. A branch that fails arrives as not `Ok` at the innermost race around it,
+//! wherever in the branch it has failed. If too few branches are `Ok`, the outcome is the first `Err` in source order. If all
+//! branches have failed, the failure goes outwards, to the next such branch or to the run. Branches that end at once may decide
+//! the race while the glue still starts the others, and the glue then leaves the later ones out.
+//!
+//! A *late* branch is one that finishes after the fan-in was due. Its function runs to the end, and no sweep sends it again (see
+//! `losers.rs`). Its objects may be on any cloud, so the end of the run deletes objects on every cloud. A function of a late
+//! branch that has stored an object checks afterwards whether the run has ended, and then deletes the object itself.
+//!
+//! A `select!` is a race whose outcome says which arm has won. A disabled arm arrives as not `Ok`. An arm that fails for good can
+//! win, and then fails the run. Of several sleeps, only the earliest starts. `order.rs` and `waits/order.rs` decide between arms
+//! that are ready together.
 
 pub(crate) mod losers;
 pub(crate) mod order;

@@ -5,6 +5,9 @@
 //! redelivery repeats the calls that were accepted.
 //!
 //! An execution whose arrival at a fan-in is throttled for too long hands its result on in the same way.
+//!
+//! Races, waits and calls of batch functions stay with the sender. So does a result that is an `Err`, or whose fan-out is a race
+//! or has `at_most`.
 
 use std::mem;
 

@@ -10,6 +10,17 @@
 //! |---|---|---|
 //! | when to send it | the same, or none | waits |
 //! | when to send it again | when it was sent | is in flight |
+//!
+//! When the time has come, a sweep first fills the next slot of the row, so that no other sweep sends the call too. Then it moves
+//! the row's timer to the time when the call would count as lost, and sends the call as a new event. So a crash in between costs
+//! time, and no extra execution. A walk through the run leaves such a call alone.
+//!
+//! If two executions of one event both fail, one pause follows. An execution that fails while the call waits changes nothing, and
+//! one that fails while the call is in flight begins the next pause. If the row cannot be created, the delivery fails and the
+//! platform delivers the event again.
+//!
+//! Before a long pause, the last `Err` gets a row too, if it fits into one. That `Err` is the outcome if no later attempt
+//! returns.
 
 pub(crate) mod attempts;
 pub(crate) mod moved;

@@ -1,5 +1,7 @@
 //! Fan-ins that wait for a time, or for something from outside, such as a signal or a child. The execution that dispatches such a fan-in creates its row, and a
 //! sweep or a client continues from there. Only a short wait for a time needs no row.
+//!
+//! An execution continues in place from at most 64 waits in a row. Then it hands its last commit to the sweeper.
 
 pub(crate) mod write;
 
