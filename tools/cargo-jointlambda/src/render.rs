@@ -175,8 +175,10 @@ pub(crate) fn check_size(deployment: &Deployment, programs: &Programs) -> Result
     if earlier < MOST_VERSIONS * programs.workflows.len() {
         return Ok(());
     }
-    Err(Trouble::new(format!("{earlier} earlier versions are there already"))
-        .hint("when their runs have ended, pass `--prune` with the deployed source"))
+    Err(Trouble::new(format!("{earlier} earlier versions are there already")).hint(
+        "a deployment holds a limited number of versions; when the runs of the earlier versions have ended, check out the code \
+         that is deployed now, and pass `--prune`",
+    ))
 }
 
 /// The version of one workflow, without its functions.

@@ -1,6 +1,8 @@
 //! An account on ministack, a third party's emulator of AWS, and the requests with which a deployment creates things there.
 //!
 //! ministack checks the permissions of users and roles. It takes any signature from the account's root.
+//!
+//! ministack computes checksums in Python, so large values are slow. It answers no other request meanwhile.
 
 mod apply;
 mod ministack;

@@ -23,7 +23,8 @@ use crate::{
     trouble::Trouble,
 };
 
-/// What an idle sweeper and an idle queue cost in a month, in US dollars. The guide's page on deployment has the method.
+/// What an idle sweeper and an idle queue cost in a month, in US dollars. The method is in
+/// `docs/reference/benchmarks.md#what-does-an-idle-deployment-cost`.
 const SWEEPER_ON_AWS: f64 = 0.20;
 const SWEEPER_ON_ALIYUN: f64 = 1.02;
 const QUEUE_ON_AWS: f64 = 0.26;

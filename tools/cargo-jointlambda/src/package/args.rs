@@ -83,7 +83,8 @@ impl CompileArgs {
 /// Which settings a command uses.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct SettingsArgs {
-    /// A copy of the deployment with settings of its own, in jointlambda.NAME.toml, and with NAME in all names; a name such as pr-123 needs no file
+    /// Use this stage, a separate copy of the deployment whose settings are in `jointlambda.NAME.toml`. A preview such as
+    /// `pr-123` needs no file
     #[arg(long, value_name = "NAME", value_parser = stage)]
     pub(crate) stage: Option<String>,
     /// The settings, if they are not in the package's own file

@@ -239,7 +239,10 @@ impl Described {
                 return Err(Trouble::new(format!(
                     "`{function}` and `{other}` would both be deployed as `{name}`"
                 ))
-                .hint(format!("give the function `{function}` another name")));
+                .hint(format!(
+                    "give the function `{function}` another name: platforms restrict the length and the characters of names, and \
+                     the two names are equal after conversion"
+                )));
             }
         }
         for (function, OwnFunction { name, memory_mb, timeout_s }) in own {
@@ -260,7 +263,8 @@ impl Described {
                 "`{bin}` is built without the backend for {other}, where the cloud `{name}` is"
             ))
             .hint(format!(
-                "pass `--features` with that of the package which turns on `jointlambda/{other}`; or set `same_as` in [clouds.{name}]"
+                "a function may have to invoke the next function on that cloud, so pass `--features` with the package's feature that \
+                 turns on `jointlambda/{other}`; or set `same_as` in [clouds.{name}]"
             )));
         }
         Ok(())

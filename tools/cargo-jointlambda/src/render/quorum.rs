@@ -19,7 +19,7 @@ pub(super) fn check(
             "`{bin}` is built without the backend for {provider}, where the spare `{name}` is"
         ))
         .hint(format!(
-            "pass `--features` with that of the package which turns on `jointlambda/{provider}`"
+            "pass `--features` with the package's feature that turns on `jointlambda/{provider}`"
         )));
     }
     let init =

@@ -72,7 +72,10 @@ impl Settings {
             Trouble::new(format!(
                 "`{MOVED_FROM}` in {FILE} lacks the table {missing}, with runs of earlier versions"
             ))
-            .hint(format!("add it, or write the list as `[[{MOVED_FROM}]]` at the end of the file"))
+            .hint(format!(
+                "add it, or write the list as `[[{MOVED_FROM}]]` at the end of the file; without that table, clients would not find \
+                 those runs, and could start them again"
+            ))
         })?;
         Ok(added)
     }

@@ -85,101 +85,118 @@ fn variables() -> Value {
     json!({
         "alarm_contact_groups": {
             "type": "list(string)",
-            "description": "Contact groups of Cloud Monitor, by name, which are told when a function is invoked more than \
-                            `most_invocations` times, one with an image fails, or the sweeper fails or is throttled. \
-                            Without any there are no alarms.",
+            "description": "The names of the contact groups that Cloud Monitor notifies of alarms. Without a group, there are no \
+                            such alarms. See `docs/run/alibaba.md#alarms` for when they fire.",
             "default": [],
         },
         "most_invocations": {
             "type": "number",
-            "description": "How often a function may be invoked in 5 minutes without an alarm. As Cloud Monitor counts each \
-                            minute by itself, the alarm comes when 5 in a row have more than a fifth of it.",
+            "description": "How often a function may be invoked in 5 minutes without an alarm. Alibaba Cloud counts each minute \
+                            separately, so there the alarm fires when 5 minutes in a row each exceed a fifth of this number.",
             "default": 100000,
         },
         "gpu_image": {
             "type": "string",
-            "description": "The image of the newest deployment's functions with a GPU and without `image` or `python`: it has the \
-                            binary as its entrypoint.",
+            "description": "Your own container image for the functions that have a GPU, but neither the option `image` nor \
+                            `python`. The image must have your binary as its entrypoint. This variable applies only to the newest \
+                            version.",
             "default": "",
         },
         "gpu_images": {
             "type": "map(string)",
-            "description": "The same by deployment. An earlier one needs the image with its own binary.",
+            "description": "A map from a version to its image, instead of `gpu_image`. Each older version that is still deployed \
+                            needs the image with its own binary.",
             "default": {},
         },
         "secret_key_arns": {
             "type": "map(string)",
-            "description": "By region, a key in the place of `secret_key_arn`, for the secret in `secret_arns`.",
+            "description": "A map from each region to the KMS key that encrypts its stored secret in `secret_arns`, instead of \
+                            `secret_key_arn`.",
             "default": {},
         },
         "instance_concurrency": {
             "type": "number",
-            "description": "How many events an instance of a function without a GPU takes at once, 1 to 200; \
-                            they share its memory and processors.",
+            "description": "How many invocations one function instance handles at once, from 1 to 200. They share the instance's \
+                            memory and processors. An instance with a GPU always handles one invocation. With 1, a call fails if \
+                            it crashes its process in every attempt. With a higher value, jointlambda cannot tell which call \
+                            caused a crash. So none of those calls fails, and the sweeper sends them again.",
             "default": 1,
         },
         "instance_type": {
             "type": "string",
-            "description": "The type of new TableStore instances: HighPerformance or Capacity. Without a value it is \
-                            HighPerformance, or Capacity in a region without that. An existing instance keeps its type.",
+            "description": "The type of a new TableStore instance: `HighPerformance` or `Capacity`. The default is \
+                            `HighPerformance` where the region offers it. `deploy` asks TableStore which types the region offers, \
+                            and `build` goes by the Terraform provider's lists of 2021. An existing instance keeps its type, \
+                            because a change would destroy its data.",
             "default": "",
         },
         "instance_types": {
             "type": "map(string)",
-            "description": "The same by region. It counts before `instance_type`.",
+            "description": "A map from each region to the type of a new TableStore instance. It overrides `instance_type`.",
             "default": {},
         },
         "keep_data": {
             "type": "bool",
-            "description": "Whether tables, and buckets with objects in them, are protected from being destroyed.",
+            "description": "While this is `true`, Terraform cannot delete the tables, or buckets that hold objects. See \
+                            `docs/run/terraform.md#remove-everything`.",
             "default": true,
         },
         "kms_key_ids": {
             "type": "map(string)",
-            "description": "By the name of a bucket, the id of a KMS key that encrypts its objects. Every user of the bucket needs kms:GenerateDataKey and kms:Decrypt on the key: functions get them by `policies`.",
+            "description": "A map from the name of a bucket to the id of your own KMS key, which encrypts the bucket's objects. \
+                            Anyone who uses the bucket then needs `kms:GenerateDataKey` and `kms:Decrypt` on the key. That \
+                            includes the functions, which get permissions through `policies`, and also the CLI, your services and \
+                            the user who runs Terraform. This variable is unverified.",
             "default": {},
         },
         "log_action_policy": {
             "type": "string",
-            "description": "The id of an action policy of Log Service, which notifies when a run fails, an event starts no run, a store of the quorum is \
-                            down, or a function drops an event that is not signed. There is no alert without a policy.",
+            "description": "The id of an action policy, which tells Log Service whom to notify. Without it, there are no alerts \
+                            that come from logs, such as the alert for a failed run. See `docs/run/alibaba.md#alarms` for when \
+                            they fire.",
             "default": "",
         },
         "policies": {
             "type": "list(string)",
-            "description": "Custom policies that the functions' own code needs, by name, beside what the \
-                            workflow needs.",
+            "description": "The names of further custom RAM policies for the functions, with the permissions that your own code \
+                            needs.",
             "default": [],
         },
         "reserved_concurrency": {
             "type": "map(number)",
-            "description": "How much of the account's concurrency is a function's alone, by its name in the workflow.",
+            "description": "A map from a function's name in the workflow to its reserved concurrency, as in `{ charge = 20 }`. \
+                            That part of the account's concurrency belongs to the function alone. On AWS, the function can also \
+                            have no more instances than that. A new AWS account cannot reserve concurrency.",
             "default": {},
         },
         "secret_arn": {
             "type": "string",
-            "description": "The ARN of a secret of KMS, acs:kms:REGION:ACCOUNT:secret/NAME, with a JSON object of more \
-                            environment variables: JOINTLAMBDA_KEYS, and keys for the workflow's other clouds. So they are \
-                            in no state of Terraform. Functions read it when they start: after a change of the secret, \
-                            change something in `environment` too. `keys` may be \"\" once no deployment is left that was \
-                            built without this variable.",
+            "description": "The ARN of a stored secret, which keeps secrets out of Terraform's state. On AWS, it is in Secrets \
+                            Manager. On Alibaba Cloud, it is in KMS, as `acs:kms:REGION:ACCOUNT:secret/NAME`, and needs an \
+                            instance of KMS, from $4.50 a day. The stored secret is a JSON object of environment variables, such \
+                            as the signing secret `JOINTLAMBDA_KEYS` and the access key for the other provider. Every workflow \
+                            reads the whole object, so an access key in it also reaches the workflows that use only one provider. \
+                            Your functions and the sweeper read the stored secret when they start. If that fails, the invocation \
+                            fails, and the next process tries again. After you change the stored secret, also change a value in \
+                            `environment` and apply, which restarts the functions.",
             "default": "",
         },
         "secret_key_arn": {
             "type": "string",
-            "description": "The ARN of the key that the secret is encrypted with, acs:kms:REGION:ACCOUNT:key/ID, where it \
-                            is one of your own.",
+            "description": "The ARN of the KMS key that encrypts the stored secret of `secret_arn`, as \
+                            `acs:kms:REGION:ACCOUNT:key/ID`. Set it only if you use a key of your own.",
             "default": "",
         },
         "table_networks": {
             "type": "list(string)",
-            "description": "The networks from which TableStore takes requests: functions of other clouds, and clients, come by INTERNET.",
+            "description": "The networks from which TableStore accepts requests. Clients, and the functions of other clouds, need \
+                            `INTERNET`.",
             "default": ["CLASSIC", "INTERNET", "VPC"],
         },
         "vpcs": {
             "type": VPCS,
-            "description": "By region, the VPC that functions are to reach; they reach the internet as before. \
-                            Terraform's provider takes no function out of its VPC again.",
+            "description": "A map from each region to a VPC that the functions can then reach. The functions still reach the \
+                            internet too. Terraform's provider cannot take a function out of its VPC again.",
             "default": {},
         },
     })

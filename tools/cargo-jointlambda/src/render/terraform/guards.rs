@@ -128,8 +128,9 @@ fn require_keys(root: &mut Value, own: &Root) {
 
     root["variable"][REQUIRE_KEYS] = json!({
         "type": "bool",
-        "description": "Whether a plan fails unless `environment` or a secret has the keys for the workflow's other clouds. \
-                        Say false if the functions get those keys in another way.",
+        "description": "If the workflow uses both providers, the functions on each provider need an access key for the other. \
+                        While this is `true`, `terraform plan` fails if `environment` lacks that access key and you name no \
+                        stored secret. Set it to `false` if the functions get the access key in another way.",
         "default": !own.has_unchecked_keys,
     });
 

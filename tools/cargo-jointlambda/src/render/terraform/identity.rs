@@ -20,7 +20,11 @@ pub(crate) fn call(root: &mut Value, spec: &Spec, region: &str) {
     let providers = json!({ spec.name: format!("{}.{region}", spec.name) });
 
     root["module"][module.to_string()] = json!({ "source": format!("./{module}"), "providers": providers });
-    root["output"][OUTPUT] = json!({ "value": format!("${{module.{module}.key}}"), "sensitive": true });
+    root["output"][OUTPUT] = json!({
+        "description": "The access key that `deploy` gives to the functions of the other provider.",
+        "value": format!("${{module.{module}.key}}"),
+        "sensitive": true,
+    });
 }
 
 /// The module. The user and its policy get this `name`.

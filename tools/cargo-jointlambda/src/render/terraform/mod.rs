@@ -85,7 +85,7 @@ pub(crate) struct Place<'a> {
     /// The path of the zip, relative to the module.
     pub(crate) zip: &'a str,
     pub(crate) zip_sha256: &'a [u8],
-    /// The checksum with which Function Compute checks the zip.
+    /// Terraform uploads the zip to OSS, and passes this checksum so that Function Compute can check what it reads from there.
     pub(crate) zip_crc64: u64,
     /// The tag of the container image, if a function has `image`.
     pub(crate) image_tag: &'a str,

@@ -87,8 +87,12 @@ pub(crate) fn choose_gpu_image(call: &mut Arguments, version: &Version, function
 /// Adds what the root must declare for the rewritten calls.
 pub(crate) fn declare(root: &mut Value, deployment: &Deployment, provider: Provider) {
     if deployment.form == Form::Managed {
-        root["variable"][ENVIRONMENTS] =
-            json!({ "type": "map(map(string))", "default": {}, "sensitive": true });
+        root["variable"][ENVIRONMENTS] = json!({
+            "type": "map(map(string))",
+            "description": "The environment variables of each module's functions, instead of `environment`. Only `deploy` sets it.",
+            "default": {},
+            "sensitive": true,
+        });
     }
 
     // A region that is left out would have no secret, or no alarms, and nothing would say so.

@@ -74,33 +74,44 @@ impl Spec {
         let mut variables = object(json!({
             secrets::OF_ENTRY_POINTS: {
                 "type": "map(string)",
-                "description": "By region, the stored secret of the functions for HTTP, events and signals, which cannot read \
-                                `secret_arn`. It needs only JOINTLAMBDA_KEYS, and the keys for the workflow's other clouds.",
+                "description": "A map from the region of a home to a second stored secret, for the functions for the HTTP API, \
+                                events and signals. Those functions cannot read `secret_arn`. So if that secret has the signing \
+                                secret, an access key or a database's URL, put only those into the second secret. `terraform \
+                                plan` fails if those functions would lack one of them.",
                 "default": {},
             },
             secrets::OF_SINGLE_FUNCTIONS: {
                 "type": "map(string)",
-                "description": "By name, the values of the `secrets` that the settings give to single functions.",
+                "description": "A map from the name of each secret that the settings give to a single function to the secret's \
+                                value. `deploy` sets this variable for you. See \
+                                `docs/run/security.md#give-a-secret-to-one-function`.",
                 "default": {},
                 "sensitive": true,
             },
             "environment": {
                 "type": "map(string)",
-                "description": "More environment variables of every function, such as RUST_LOG, or credentials \
-                                for the workflow's other clouds.",
+                "description": "Environment variables that every function gets, including the functions for the HTTP API, events \
+                                and signals. Examples are `RUST_LOG` and, without `deploy`, the access key for the other \
+                                provider. A workflow that uses only one provider does not get that access key.",
                 "default": {},
                 "sensitive": true,
             },
             "image_repositories": {
                 "type": "map(string)",
-                "description": "By region, the repository for the images of functions with `image` or `python`, without a tag.",
+                "description": "A map from each region to the repository, without a tag, for the container images of functions \
+                                with `image` or `python`. On AWS, the generated role allows the functions to pull the image. A \
+                                repository in another AWS account must allow that in its own policy too. On Alibaba Cloud, the \
+                                repository must be in the same account and region as the function.",
                 "default": {},
             },
             "keys": {
                 "type": "string",
-                "description": "The secret that events are signed with, as `cargo jointlambda key new` makes one: the same \
-                                on all clouds, and for clients. Of several, with a comma between, the \
-                                first one signs. With \"\", anyone who may invoke a function can change all runs.",
+                "description": "The signing secret, with which the workflow signs its invocations. `deploy` sets this variable \
+                                for you. Otherwise, `cargo jointlambda key new` prints a secret, which must be the same on all \
+                                clouds and in all clients. In a list of secrets, separated by commas, the first secret signs. \
+                                With `\"\"`, invocations are not signed, so anyone who may invoke a function can change all runs. \
+                                `\"\"` is safe only if the functions of all deployed versions get the signing secret through \
+                                `secret_arn`. See `docs/run/security.md#the-signing-secret`.",
                 "sensitive": true,
                 "validation": [{
                     "condition": "${var.keys == \"\" || can(regex(\"^[0-9A-Fa-f]{64}( *, *[0-9A-Fa-f]{64})*$\", var.keys))}",
@@ -115,19 +126,21 @@ impl Spec {
             },
             "public_urls": {
                 "type": "map(string)",
-                "description": "By workflow, the URL that `Ticket::url` gives its functions. On the provider of the workflow's home, \
-                                the default is the output `public_urls`.",
+                "description": "A map from a workflow's name to its public URL for signals. The links that your functions create \
+                                with `Ticket::url` begin with this URL. Set it to use a domain of your own. On the provider of \
+                                the workflow's home, the default is the output `public_urls`.",
                 "default": {},
             },
             "secret_arns": {
                 "type": "map(string)",
-                "description": "For each region, a secret in the place of `secret_arn`, such as its replica. Functions then start \
-                                while the other regions are down.",
+                "description": "A map from each region to a stored secret, such as a replica, instead of `secret_arn`. Use it if \
+                                your functions run in several regions. If they all share one stored secret, no function can start \
+                                while that secret's region is down.",
                 "default": {},
             },
             "tags": {
                 "type": "map(string)",
-                "description": "Tags of all that can have them.",
+                "description": "Tags for all resources that can have tags.",
                 "default": {},
             },
         }));
@@ -156,12 +169,17 @@ impl Root {
             "provider": { spec.name: Vec::from_iter(providers) },
             "variable": spec.all_variables(),
             "output": {
-                "command_policies": output("What the command needs for one deployment, by region. command-policy.json is for all."),
-                "functions": output("The names of the functions, by deployment, region and function."),
-                "policies": output("What the functions may do, by deployment and region. Give their keys key-policy.json instead."),
-                "roles": output("The roles of the functions, by deployment and region."),
-                "tables": output("The tables, by store: the region, and what tells two of it apart."),
-                "buckets": output("The buckets, by store."),
+                "command_policies": output("The permissions that the CLI needs for one version, by version and region. The file \
+                                            `command-policy.json` covers all versions. To see this output, run `terraform output \
+                                            command_policies`."),
+                "functions": output("The deployed names of the functions, by version, region and function."),
+                "policies": output("The permissions of the functions' roles, by version and region. For an access key, use the \
+                                    file `key-policy.json` instead. This output is long, so it is marked as sensitive to keep \
+                                    `apply` from printing it. To see it, run `terraform output policies`."),
+                "roles": output("The roles of the functions, by version and region."),
+                "tables": output("The names of the tables, by store. A store is named after its region, with a suffix if the \
+                                  region has several stores."),
+                "buckets": output("The names of the buckets, by store."),
             },
         });
         for [name, _, description] in spec.store_outputs {
@@ -192,7 +210,8 @@ impl Root {
         self.document["module"][module.to_string()] = call.into();
 
         let output = &mut self.document["output"]["resident_buckets"];
-        output["description"] = "The buckets of residents, by region.".into();
+        output["description"] =
+            "The buckets for residents, by region. See `docs/run/security.md#keep-data-at-home`.".into();
         output["value"][&store.region] = format!("${{module.{module}.bucket}}").into();
     }
 
@@ -220,7 +239,9 @@ impl Root {
         {
             let urls = &mut outputs["callbacks"];
             urls["description"] =
-                "The URLs that accept signals from anyone with a ticket, by deployment: POST /TICKET.".into();
+                "For each deployed version, its URL for signals. This is normally the URL in `public_urls`. If a version has a \
+                 URL of its own, that URL stops working when you remove the version, so hand out the URL in `public_urls` \
+                 instead.".into();
             if functions.has_own_url || urls["value"].get(short).is_none() {
                 urls["value"][short] = url.into();
             }
@@ -243,14 +264,22 @@ impl Root {
         self.document["module"][module.to_string()] = call.into();
 
         let (output, of_module, description) = match kind {
-            Entrance::Http => ("http", "url", "The URLs of the HTTP API, by workflow."),
-            Entrance::Events => {
-                ("events", "arn", "The ARNs of the functions that start runs from events, by workflow.")
-            }
+            Entrance::Http => (
+                "http",
+                "url",
+                "For each workflow, the URL of the HTTP API, through which clients start runs. `deploy` prints it after each \
+                 release.",
+            ),
+            Entrance::Events => (
+                "events",
+                "arn",
+                "For each workflow, the ARN of the generated function that starts runs from events, such as uploads.",
+            ),
             Entrance::Signals => (
                 PUBLIC_URLS,
                 "url",
-                "The URLs that accept signals from anyone with a ticket, by workflow: POST /TICKET.",
+                "For each workflow, the public URL for signals, which accepts `POST /TICKET` from anyone with a ticket. This URL \
+                 stays the same when you release a new version. `deploy` prints it after each release.",
             ),
         };
         let outputs = &mut self.document["output"];
@@ -258,7 +287,8 @@ impl Root {
         outputs[output]["value"][&entry_point.workflow] = format!("${{module.{module}.{of_module}}}").into();
 
         let roles = &mut outputs["entry_roles"];
-        roles["description"] = "The roles of the functions for HTTP, events and signals, by module.".into();
+        roles["description"] =
+            "The roles of the functions for the HTTP API, events and signals, by module.".into();
         roles["value"][module.to_string()] = format!("${{module.{module}.role}}").into();
     }
 

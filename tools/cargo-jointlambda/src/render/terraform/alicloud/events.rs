@@ -3,7 +3,8 @@
 //! No sweep finds an event that has no run yet. So a failed invocation goes into a queue, whose trigger repeats it.
 //!
 //! Sources: "Overview of OSS triggers", "Asynchronous invocation" and "Advanced features of triggers" in the guide of Function
-//! Compute 3.0. The keys of the queue's trigger are those of `docs/zh/yaml/triggers.md` in github.com/devsapp/fc3.
+//! Compute 3.0. The keys of the queue's trigger are those of `docs/zh/yaml/triggers.md` in github.com/devsapp/fc3. The limits of
+//! the queue and of its trigger are from the manual (github.com/aliyun-fc/fc-docs), pages 04/064 and 04/142.
 
 use jointlambda_providers::deployed::EVENTS;
 use jointlambda_settings::EventSource;

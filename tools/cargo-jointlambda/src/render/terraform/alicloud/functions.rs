@@ -72,6 +72,8 @@ pub(crate) fn module(described: &Described, settings: &Settings, place: &Place<'
                 "type": "map(string)", "description": "More environment variables.", "sensitive": true,
             },
             "gpu_image": { "type": "string", "description": "The image of functions with a GPU." },
+            // The registry must be in the function's account and region. Source of that, and of the supported editions: the manual
+            // (github.com/aliyun-fc/fc-docs), pages 01/06 and 04/022.
             "image_repositories": { "type": "map(string)", "description": "Where the images are, by region." },
             "keys": { "type": "string", "description": "What events are signed with.", "sensitive": true },
             "instance_concurrency": {

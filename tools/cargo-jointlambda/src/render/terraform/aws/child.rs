@@ -62,7 +62,10 @@ pub(crate) fn adapt_functions(module: &mut Value, arguments: &mut Value) {
 fn variable() -> Value {
     json!({
         "type": "object({ arn = string })",
-        "description": "An existing role for all functions, in the place of generated ones. Give it role-policy.json.",
+        "description": "An existing IAM role for all functions, instead of the generated roles. Give the role the policy \
+                        `role-policy.json`, which covers the functions of all versions, so a release seldom changes it. The role \
+                        serves all regions and the public functions. So that policy allows access to data that stays at home, \
+                        such as uploads, only with a condition on `lambda:SourceFunctionArn`, which names the functions at home.",
         "default": null,
     })
 }
