@@ -14,7 +14,7 @@ use thiserror::Error as ThisError;
 /// `Result` with [`Error`], unless another error is named.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// An error value that can travel between functions: a message and the messages of its causes.
+/// An error value that can be passed between functions: a message and the messages of its causes.
 ///
 /// `?` converts any `std::error::Error` into it. It is committed and flows through a workflow like any other
 /// value. Use your own error type if a caller must distinguish errors.
@@ -25,6 +25,15 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 /// }
 /// assert_eq!(parse("x").unwrap_err().to_string(), "invalid digit found in string");
 /// ```
+///
+/// # Conversions
+///
+/// | From | To | Write |
+/// |---|---|---|
+/// | any `std::error::Error` | `Error` | `?` |
+/// | `anyhow::Error`, a box or a string | `Error` | `.map_err(Error::wrap)?` |
+/// | `Error` | `anyhow::Error` or a box | `?`. Before anyhow's `.context(…)`, add `.map_err(anyhow::Error::from)` |
+/// | an error that cannot be serialised | a field of your own error type | `ErrorChain::new` |
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 pub struct Error {
     message: String,
@@ -150,6 +159,8 @@ pub enum Cause {
 /// Why a function has no outcome. [`catch`](crate::lang::plain::catch) returns it.
 ///
 /// Its text is the message of the panic, or otherwise what the platform said when it gave up.
+///
+/// The text is cut after 4 KB, or after as few as 384 bytes among many parallel branches, and then ends with `…`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ThisError)]
 #[error("{message}")]
 pub struct Failed {
@@ -242,6 +253,8 @@ pub enum Fault {
     #[error("{0}")]
     Bound(String),
     /// The workflow's own code after a call panicked.
+    ///
+    /// Correct the workflow, and start a new run. A change to this code usually makes a new version.
     #[error("the code after {at} panicked: {message}")]
     Glue {
         /// The node.
@@ -250,6 +263,9 @@ pub enum Fault {
         message: String,
     },
     /// The user function panicked.
+    ///
+    /// Correct the function, deploy it, and redrive the run. To handle the failure in the workflow instead, wrap the call in
+    /// `catch`.
     #[error("{function} panicked: {message}")]
     Panic {
         /// The name of the function.
@@ -258,6 +274,9 @@ pub enum Fault {
         message: String,
     },
     /// The user function took longer than its timeout.
+    ///
+    /// Raise `timeout`, or split the work. The process cannot stop a function that never awaits, so let a long computation await
+    /// regularly, for example with `tokio::task::yield_now().await`.
     #[error("{function} was still running after {timeout_ms} ms{}", if *.blocks { BLOCKS } else { "" })]
     Timeout {
         /// Which function.
@@ -276,6 +295,8 @@ pub enum Fault {
         attempts: u32,
     },
     /// The process could not create what the function needs, see [`state`](crate::lang::state::state).
+    ///
+    /// For example, an `#[init]` function has failed. The run stays open, and the call is tried again until the run's deadline.
     #[error("{function} {}: {why}", jointlambda_providers::deployed::COULD_NOT_START)]
     Startup {
         /// Which function.
@@ -284,6 +305,8 @@ pub enum Fault {
         why: String,
     },
     /// An earlier delivery began the function, which runs at most once, and did not reach an outcome.
+    ///
+    /// Find out whether the function's effect has happened. To handle this case in the workflow, wrap the call in `catch`.
     #[error("{function} was interrupted, and runs at most once")]
     Interrupted {
         /// Which function.
@@ -298,6 +321,8 @@ pub enum Fault {
         for_s: u64,
     },
     /// A successor could not be invoked on any of its clouds.
+    ///
+    /// jointlambda repeats the request. If the error persists, run the command `doctor`.
     #[error("failed to invoke {function}: {cause}")]
     Invoke {
         /// Which function.
@@ -311,6 +336,8 @@ pub enum Fault {
     #[error("{0}")]
     Foreign(String),
     /// The time of the delivery ran out before the outcome was committed and dispatched.
+    ///
+    /// Raise the function's `timeout`.
     #[error("{function} had no time left to finish: the platform gave {given_ms} ms")]
     OutOfTime {
         /// Which function.
@@ -491,6 +518,8 @@ pub enum StoreError {
     #[error("the store did not respond: {0}")]
     Unknown(String),
     /// The row or object is over the provider's limit. Nothing was changed.
+    ///
+    /// Keep large data in an object store, and pass its URL.
     #[error("{what} of {bytes} bytes is over the limit of {limit}")]
     TooLarge {
         /// The kind of thing that is too large.
@@ -501,9 +530,13 @@ pub enum StoreError {
         limit: usize,
     },
     /// The store refuses the request permanently, for example because of its credentials or a missing table.
+    ///
+    /// The text ends with the store's own error. The command `doctor` checks the permissions and the tables.
     #[error("the store refuses: {0}")]
     Denied(String),
     /// The stored data cannot be read.
+    ///
+    /// A row or an object has changed since jointlambda wrote it. Find out what else writes to the table or the bucket.
     #[error("stored data is damaged: {0}")]
     Corrupt(String),
 }

@@ -17,7 +17,7 @@ use crate::{
     time::Timestamp,
 };
 
-/// The longest idempotency key, in bytes.
+/// The longest run key, in bytes.
 pub const MAX_KEY_BYTES: usize = 256;
 
 /// The letters in the keys of the two logs that clients follow.
@@ -25,12 +25,12 @@ pub(crate) const REPLIES: char = 'p';
 pub(crate) const CHUNKS: char = 's';
 
 #[derive(Debug, Error)]
-#[error("an idempotency key has 1 to {MAX_KEY_BYTES} bytes, not {bytes}")]
+#[error("a run key has 1 to {MAX_KEY_BYTES} bytes, not {bytes}")]
 pub(crate) struct BadKey {
     pub(crate) bytes: usize,
 }
 
-/// Refuses an idempotency key that is empty or too long.
+/// Refuses a run key that is empty or too long.
 pub(crate) fn check_key(key: &str) -> Result<(), BadKey> {
     let bytes = key.len();
     if (1..=MAX_KEY_BYTES).contains(&bytes) { Ok(()) } else { Err(BadKey { bytes }) }

@@ -282,7 +282,9 @@ pub trait Table: Send + Sync {
 }
 
 fn no_transactions() -> StoreError {
-    let why = "a transaction needs its runs in one PostgreSQL database, without shards or a quorum";
+    let why = "a transaction needs its runs in one PostgreSQL database, without shards or a quorum: \
+               use `start` instead of `start_in`, and idempotency keys instead of `transaction`; \
+               in tests, mock the function that has `transaction`";
     StoreError::Denied(why.to_owned())
 }
 

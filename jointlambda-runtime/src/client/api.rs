@@ -155,6 +155,14 @@ impl<W> Client<W> {
 
     /// Reports every step of a run of any version, with one read for each. [`inspect`](Self::inspect) adds tags, tickets and values.
     ///
+    /// Each version stores the names of its steps and variables in the home table when it is deployed, so this needs none of that
+    /// version's code. Only a run's own version knows its timeouts, so other versions report a running step as stalled only if it
+    /// has no worker. After a migration, the report has the calls and children of all versions.
+    ///
+    /// The steps of a version cannot be read if it has other clouds or tables, or if it has stored no names and is not in the
+    /// lock file. `list` shows an open run of such a version as `running`, or as `stalled` if the version has no worker. A filter
+    /// by activity counts a `running` run as unreadable.
+    ///
     /// # Errors
     /// [`RunError::NoSuchRun`] if no run was started with its key. [`RunError::OtherDeployment`] if the run
     /// is in an old table.
@@ -188,6 +196,9 @@ impl<W> Client<W> {
     ///
     /// The run continues at once. A run of another deployment of the workflow continues within a minute, if that
     /// deployment still runs: see [`RunSummary::has_no_worker`].
+    ///
+    /// On PostgreSQL, a client of another version stores the signal, and queues a task for the workers of the run's own version.
+    /// If the client may not write to the queue, those workers find the signal up to a minute later.
     ///
     /// # Errors
     /// See [`SignalError`]. It is safe to answer again.
@@ -229,6 +240,14 @@ impl<W> Client<W> {
     /// `id` is an idempotency key: the same message with the same id is `Ok` again, and changes nothing. `Ok` means that
     /// the message is stored. A run that ends without [closing](crate::topic::Messages::next_or_close) the topic may leave it
     /// [unread](RunReport::unread), except in a [series](Self::series).
+    ///
+    /// A client of any version can send to a run, if the topic has the same type in both versions. A repeated message is
+    /// recognised in any version, as long as its JSON is the same. If an edit of your code has changed the JSON, you get
+    /// `SendError::OtherMessage`. Do not retry with a new id then, because the message is already stored. Each topic has its own
+    /// message ids.
+    ///
+    /// On PostgreSQL, a message from a client of another version can be up to a minute late, in the same case as a
+    /// [signal](Self::signal).
     ///
     /// # Errors
     /// See [`SendError`]. It is safe to send again with the same id.
@@ -315,7 +334,9 @@ impl<W> Client<W> {
     /// In an open run, this continues the branches and children that have failed or returned an `Err`, if all others wait or
     /// have ended. The run keeps its deadline.
     ///
-    /// If the run's rows would expire before the new deadline, this extends them, which reads the whole table on AWS.
+    /// If the run's rows would expire before the new deadline, this extends them, which reads the whole table on AWS. A quorum
+    /// needs all three stores for that. If the rows cannot be extended, the redriven run gets only the time that is left, unless
+    /// you have lengthened its deadline.
     ///
     /// # Errors
     /// [`RedriveError::NotFailed`] if the run is open without a failed branch, or has returned a value.
@@ -326,19 +347,33 @@ impl<W> Client<W> {
         self.core.signing().await?.redrive(run, Default::default()).await
     }
 
-    /// Deletes everything that is stored for an ended run: its input, its values and its result, in tables
-    /// and object stores. Its key can then be used again.
+    /// Deletes everything that is stored for an ended run: its input, its values and its result, in tables and object stores. Its
+    /// key can then be used again.
     ///
-    /// On DynamoDB this scans the table if the run's steps do not lead to all its rows, for example if its workflow has
-    /// signals or messages. Otherwise it may leave the uncommitted result of a branch, until that expires.
+    /// This also deletes the run's children, its cleanup run and its residents. If the cleanup run has failed and the original
+    /// run has expired, purge the cleanup run by its own key. If a purge fails half-way, repeat it.
     ///
-    /// It is refused for a day after the end of the run, because a late event
-    /// would find no outcome, and run its function again. On embedded clouds, a process that was started
-    /// after the end of the run need not wait. If a purge fails half-way, repeat it.
+    /// A purge is refused for a day after the end of the run, because a late event would find no outcome, and run its function
+    /// again. On embedded clouds, a process that was started after the end of the run need not wait. A run whose row is damaged
+    /// can be purged without that wait too.
+    ///
+    /// # On DynamoDB
+    /// A purge finds a run's rows by following its steps, including those of branches that have lost a race. It scans the table
+    /// instead for:
+    ///
+    /// - a run of another version, or of a workflow with signals, messages, streams or a cleanup;
+    /// - a run that has used `at_most`, `buffered` or a batch function, was repaired, has 32 tags or more, or was started twice
+    ///   with tags;
+    /// - a run that has stored the results of branches in rows of their own, if a call may have executed twice or a branch has
+    ///   not ended;
+    /// - a run whose purge was interrupted.
+    ///
+    /// Without a scan, one kind of row can stay until the run would have expired: the result of a branch, of up to 8 KB, from an
+    /// execution that was never committed. That happens only if an execution crashes just after it has stored a long result, in a
+    /// run whose committed results are all short.
     ///
     /// # Errors
-    /// [`PurgeError::NotEnded`] for a run that has not ended. [`PurgeError::TooEarly`] for a run that ended
-    /// less than a day ago.
+    /// [`PurgeError::NotEnded`] for a run that has not ended. [`PurgeError::TooEarly`] for a run that ended less than a day ago.
     pub async fn purge(&self, run: &RunId) -> Result<(), PurgeError> {
         self.core.located().await?.purge(run).await
     }
@@ -457,7 +492,18 @@ impl<W> Client<W> {
     /// A client that gives the runs that it starts one more value in their [context](crate::context()), such as
     /// `client.with_context("tenant", 42).start(key, order)`. The workflow needs the key `context`.
     ///
-    /// The names `traceparent` and `tracestate` take the headers of W3C Trace Context, and make a run a part of that trace.
+    /// The context also applies to `start_in`, and to a run that a message to a series starts. A message to the open run of a
+    /// series leaves that run's context as it is. Children, detached runs and cleanups inherit the context.
+    ///
+    /// Names consist of lower-case letters, digits, `_`, `-` and `.`. Names and values together have at most 512 bytes, and no
+    /// control characters. A start with any other context is refused. A repeated start with other values is refused too, like a
+    /// start with another input.
+    ///
+    /// The names `traceparent` and `tracestate` take the headers of W3C Trace Context, and make a run a part of that trace. These
+    /// two headers are stored apart from the other values. They do not count towards the 512 bytes, and `context` returns `None`
+    /// for these two names. A header that W3C does not allow is ignored, and if a start is repeated, the first header counts. If
+    /// the caller does not sample the trace, the sweeper does not export the run. A detached run and a cleanup each begin a new
+    /// trace that links to the old trace, so that no trace grows for ever.
     #[must_use]
     pub fn with_context(&self, name: &str, value: impl fmt::Display) -> Self {
         let mut client = self.clone();

@@ -50,6 +50,9 @@ pub enum RunError {
 #[non_exhaustive]
 pub enum PurgeError {
     /// The run has not ended.
+    ///
+    /// An invocation of one of its functions may still arrive, and without the run state that function would run again. Cancel
+    /// the run, and wait a day.
     #[error("the run {0}: only a run that has ended can be purged, so cancel it first")]
     NotEnded(Status),
     /// The run has failed, and one of its descendants has not ended.

@@ -29,7 +29,12 @@ const MAX_PERIOD_MS: u64 = 24 * 3_600_000;
 /// | `.lane(name)` | the waiting calls of a key take turns by lane, on PostgreSQL | one lane |
 /// | `.priority(number)` | waiting calls with a higher number, up to 9, go first | 0 |
 ///
-/// All workflows and versions with one home table share a limit by its name. The direct call ignores limits.
+/// A limit key or a lane is any value with `Display`, of up to 256 bytes. A call fails if its limit key or lane is longer. A call
+/// also fails if its cost is negative, above 10¹² or not finite, or if its priority is not a whole number from 0 to 9. Among the
+/// waiting calls with the same limit key and priority, each lane gets an equal share of the total cost.
+///
+/// All workflows and versions with one home table share a limit by its name. If two versions declare different numbers for one
+/// limit, the version that made the latest call decides. The direct call ignores limits.
 ///
 /// ```
 /// # use jointlambda_runtime::Limit;
@@ -69,13 +74,15 @@ pub struct Rate {
 
 impl Limit {
     /// A limit without numbers. It holds no call back until an operator pauses it, or gives it numbers.
+    ///
+    /// The name has up to 64 lower-case letters, digits, `-` or `_`.
     #[track_caller]
     pub const fn named(name: &'static str) -> Self {
         assert!(is_name(name), "the name of a limit has 1 to 64 lower-case letters, digits, `-` or `_`");
         Limit { name, numbers: LimitNumbers { at_once: None, rate: None, burst: None } }
     }
 
-    /// Lets at most this many executions of a key run at once.
+    /// Lets at most this many executions of a key run at once. The maximum is 10,000.
     #[must_use]
     #[track_caller]
     pub const fn at_once(self, executions: u32) -> Self {
@@ -83,6 +90,8 @@ impl Limit {
     }
 
     /// Lets the attempts of a key cost at most `amount` in each `period`, which is written like `"1s"`, `"1m"` or `"24h"`.
+    ///
+    /// The period is at most a day.
     #[must_use]
     #[track_caller]
     pub const fn rate(self, amount: u64, period: &str) -> Self {
@@ -94,7 +103,11 @@ impl Limit {
         self.with(self.numbers.rate(amount, period))
     }
 
-    /// Lets them cost this much at once after a quiet time. The default is the rate of one second.
+    /// Lets the attempts of a key cost this much at once after a quiet time. The default is the rate of one second.
+    ///
+    /// The burst is the size of the token bucket. A call that costs more than the burst still runs. It waits until the whole
+    /// burst is available, and later calls then wait longer. For example, take a rate of 10 a second and a burst of 10. After a
+    /// call that costs 50, later calls wait 4 seconds longer, for the extra 40. `limit resume` ends that wait.
     #[must_use]
     #[track_caller]
     pub const fn burst(self, amount: u64) -> Self {

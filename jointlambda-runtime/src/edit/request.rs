@@ -20,6 +20,9 @@ const MAX_JSON_BYTES: usize = 1 << 20;
 /// Names are those that `status --show-values` prints, and values have the JSON that it prints. Variables are set first, and then
 /// results are given. The same edits with the same reason take effect once for a run.
 ///
+/// A repair has at most 16 edits, including those of `back_to` and `repeat`. A value has at most 1 MB of JSON, and the reason at
+/// most 1,024 bytes.
+///
 /// ```
 /// # use jointlambda_runtime::Repair;
 /// let repair = Repair::because("ticket 812").by("ada").set("ship::address.zip", "10115");
@@ -80,6 +83,9 @@ impl Repair {
 
     /// Sets a variable, such as `total`, or an argument, such as `ship::address`. A path after the name sets a part:
     /// `order.items[2].price`. An argument was computed before its call, so a variable does not change it.
+    ///
+    /// A variable that several branches share changes for all of them, and cannot be set while a call is running. You cannot set
+    /// the list of a `for` loop, a run's position in its messages, or a variable that holds an `Answer`.
     pub fn set(self, name: impl Into<String>, value: impl Serialize) -> Self {
         self.with(EditKind::Set, name, codec::json::exact(&value).as_deref())
     }
@@ -90,7 +96,15 @@ impl Repair {
     }
 
     /// Gives the result of a call, such as `charge` or `charge[3]`, in place of its function. An execution that has begun is not
-    /// stopped, so its effect may still happen. It also takes a child that has ended, which is then not redriven.
+    /// stopped, so its effect may still happen.
+    ///
+    /// Only the run's own version can give the result of an open call, or fail it. If you give an `Err` and the workflow returns
+    /// that `Err`, the run has no failed call left to repair. A `pure` call takes no result if another `pure` call follows it
+    /// directly.
+    ///
+    /// You can also give the result of a child that has ended, which is then not redriven. The result applies to all failed or
+    /// cancelled children of that name, and needs no lock file. This also works for a child that cannot be redriven because its
+    /// cleanup has run.
     pub fn give(self, call: impl Into<String>, result: impl Serialize) -> Self {
         self.with(EditKind::Give, call, codec::json::exact(&result).as_deref())
     }
@@ -101,12 +115,18 @@ impl Repair {
     }
 
     /// Fails an open call, as if it had used up its attempts. `catch` sees that.
+    ///
+    /// No other edit can be made in the same repair.
     pub fn fail(self, call: impl Into<String>) -> Self {
         self.with(EditKind::Fail, call, Ok("null"))
     }
 
     /// Goes back to a call or a child that has failed or returned an `Err`, such as `ship` or `ship[3]`, before any edit is made.
     /// The steps that have followed it run again, and other branches keep their results. The run must have ended without a value.
+    ///
+    /// Without an index, the name means every branch in which that call has failed. A named child is only redriven, so to repeat
+    /// a call inside that child, name both the child and the call. A run can go back to a step before its migration, unless that
+    /// step had large values, which a migration deletes. A reply that the run has already given does not change.
     pub fn back_to(mut self, step: impl Into<String>) -> Self {
         self.back_to.push(step.into().trim().to_owned());
         self
@@ -125,6 +145,8 @@ impl Repair {
     }
 
     /// Edits a child that has ended, and redrives its ancestors. It is named by its key, or by its workflow.
+    ///
+    /// The child may be at any depth. To repair a child that has not ended, repair its own run instead.
     pub fn child(self, name: impl Into<String>) -> Self {
         Repair { child: Some(name.into()), ..self }
     }

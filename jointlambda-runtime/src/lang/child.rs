@@ -57,6 +57,23 @@ pub trait Child: Workflow {
 /// parent fails, unless [`catch`](crate::plain::catch) is around it. Cancelling or redriving the parent does the same to
 /// the child. A child that loses a race, or passes the time of `within`, is cancelled.
 ///
+/// The result may have any size. When a child is redriven, it gets the deadline that its parent has at that time. A child whose
+/// own code created its `Err` keeps that `Err` in a redrive, because there is no call to repeat. `doctor` reports a child whose
+/// `deadline` is longer than its parent's.
+///
+/// `max_calls` limits how often one place in the code can start a child. Nested fan-outs multiply: 1,000 children that each start
+/// 1,000 grandchildren count as 1,000,000.
+///
+/// When the time of `within` is over, the child may still succeed just before the cancellation reaches it. The parent normally
+/// gets `Err(Failed)` anyway. But if the child has a cleanup, the parent gets the child's result, because `Err(Failed)` would
+/// wrongly suggest that the effects are undone. If the parent has caught an aborted child, and later fails for another reason,
+/// you can redrive the parent, and the child stays aborted.
+///
+/// If you cancel a parent whose version has neither workers nor an entry in a lock file, its children stop later, when the
+/// sweeper next visits each child.
+///
+/// In a direct call, the parent awaits the child's Rust function, and the parent's future is not `Send`.
+///
 /// # Panics
 /// In the direct call, if children are nested more than 16 deep. A distributed run fails.
 pub fn child<W: Child>(input: W::Input) -> ChildRun<W> {
@@ -85,7 +102,15 @@ pub struct Detach<W: Workflow> {
 /// Names the next run of the same [series](crate::Client::series), as in `child::<Chat>(turns).detach(Successor).await`. So
 /// an endless workflow hands its state to a new run before its deadline, and keeps its key.
 ///
-/// Close all topics before, and return afterwards. A run that is in no series fails.
+/// Return from the workflow after this call. The successor reads the messages that are still unread. A run that is in no series
+/// fails.
+///
+/// The successor inherits the oldest 32 tags, and can add tags of its own. Once the successor has begun, the old run finds its
+/// topics closed. If you cancel a run during this handover, either the successor never starts, or the successor is cancelled.
+/// Repeating a `repair` after the repaired run has started its successor changes nothing.
+///
+/// With `series = "restart"`, a message may start the next run before you redrive a failed run. The redriven run then fails at
+/// `detach(Successor)`, because its successor already exists.
 #[derive(Clone, Copy, Debug)]
 pub struct Successor;
 
@@ -122,10 +147,10 @@ impl<W: Workflow> ChildRun<W> {
         ChildRun { key: Some(key.into()), ..self }
     }
 
-    /// Starts the run with this idempotency key, as a client would, and does not wait for its end. It has its own
-    /// deadline, and outlives the run that starts it. If the key names a run with another input, the starting run fails.
+    /// Starts the run with this run key, as a client would, and does not wait for its end. It has its own deadline, and outlives
+    /// the run that starts it. If the key names a run with another input, the starting run fails.
     ///
-    /// The key is free again once that run has expired.
+    /// A run also fails if it passes its own key. The key is free again once the detached run has expired.
     ///
     /// Outside of the test kit, the direct call runs it on a thread of its own, and ignores the key.
     pub fn detach(mut self, key: impl DetachedKey) -> Detach<W> {

@@ -65,6 +65,17 @@ impl fmt::Display for AbortReason {
 }
 
 /// A workflow that `#[workflow(cleanup = …)]` can name: one with the key `child`, whose only parameter is an [`Aborted`].
+///
+/// A cleanup run has the context of the aborted run. A cleanup cannot have a cleanup of its own.
+///
+/// The cleanup starts after the longest `timeout` of any function in the workflow and its children, and on AWS and Alibaba Cloud
+/// up to a minute after that. If the run has not added a compensation yet, there is no such wait, and the run can be redriven. If
+/// a redriven run is aborted again, its cleanup gets all compensations, including those from before the redrive.
+///
+/// No cleanup runs if the run's main row is damaged, or after a direct call outside of `Conditions::plain`.
+///
+/// On PostgreSQL, a cleanup run that has failed or returned an `Err` is kept for a year. Its large values may expire at the usual
+/// time.
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot clean up after a run",
     label = "not a cleanup workflow",
@@ -82,6 +93,8 @@ impl<C: Travel, W: Child<Input = Aborted<C>>> Cleanup for W {
 
 /// Stores how to undo an effect. Await it *before* the call that has the effect. If the run then fails, returns an `Err`, is
 /// cancelled or passes its deadline, a run of `W` gets all its compensations. `W` is the workflow that `cleanup` names.
+///
+/// A run can have 10,000 compensations. Parallel branches can add compensations too.
 ///
 /// Outside of the test kit, the direct call drops the compensation.
 ///

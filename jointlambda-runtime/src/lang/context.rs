@@ -9,8 +9,11 @@ use crate::wire::context::Context;
 /// The direct call has a context only in a test that sets one.
 ///
 /// # Panics
-/// In a function with `batch`, whose members come from several runs. Also in a task or a thread that a function has
-/// spawned: give it the value of [`call()`](crate::current::call).
+/// In a function with `batch`, whose members come from several runs. For a batch, read the value in the workflow function, and
+/// make it a part of the item that you pass.
+///
+/// This also panics in a task or a thread that a function has spawned. Give that task the value of
+/// [`call()`](crate::current::call).
 #[track_caller]
 pub fn context(name: &str) -> Option<String> {
     let Some(call) = CurrentCall::asked_by("context") else { return outside_of_functions().get(name) };

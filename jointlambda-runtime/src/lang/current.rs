@@ -349,8 +349,10 @@ impl CurrentCall {
         ids.get_or_init(|| home.iter().map(|home| home.id()).collect())
     }
 
-    /// The number of this attempt, from 1, as far as it is known. An attempt whose process crashed does not
-    /// count.
+    /// The number of this attempt, from 1. After a redrive, the count starts at 1 again.
+    ///
+    /// An attempt that was not recorded, because its process crashed or the database did not respond in time, leaves its number
+    /// to the next attempt.
     pub fn attempt(&self) -> u32 {
         self.attempt
     }

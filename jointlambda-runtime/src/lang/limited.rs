@@ -34,7 +34,7 @@ pub struct Claim {
 /// A number of any type.
 #[diagnostic::on_unimplemented(
     message = "a cost or a priority is a number, and this is `{Self}`",
-    label = "this is no number"
+    label = "pass an integer or a float to `.cost(…)` or `.priority(…)`"
 )]
 pub trait Amount {
     /// The nearest `f64`.

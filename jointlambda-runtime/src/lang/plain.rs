@@ -108,8 +108,21 @@ impl<F: Future> Future for FanOut<F> {
 }
 
 impl<F: Future> FanOut<F> {
-    /// Limits how many branches are under way at once, for example to protect a service. In a distributed run
+    /// Limits how many branches are in flight at once, for example to protect a service. In a distributed run
     /// a branch counts from its start to its end. A call that is delivered twice counts once.
+    ///
+    /// With `fail_fast`, the branches start in the order of the list, and a running branch checks before each call whether
+    /// another branch has returned an `Err`. Without `fail_fast`, the branches of a long list may start out of order, because the
+    /// list is divided into groups with one queue each. When a branch ends, the next branch of its group starts. So a slow group
+    /// falls behind, and fewer branches than the limit may be running.
+    ///
+    /// The losing function of a race may keep running after its branch has ended, which would exceed the limit. So inside such a
+    /// branch, the compiler refuses `race!`, `first_ok`, `select!` and `fail_fast` if their branches call functions. A race
+    /// between waits is allowed.
+    ///
+    /// `catch(f(x)).within("1m")` is allowed too. The time that the branch waits to start does not count. When the minute is
+    /// over, `f` is stopped, so that the next branch can start. A function that blocks its thread, or a batch function, may keep
+    /// running anyway, and so exceed the limit.
     ///
     /// # Panics
     /// If `at_once` is 0.
@@ -119,8 +132,17 @@ impl<F: Future> FanOut<F> {
         Construct { future: self.future, options: Some(self.options) }
     }
 
-    /// Puts `size` branches into one invocation. Their first calls run side by side in one process, and share
-    /// its memory. This is cheaper for short calls. In the direct call it changes nothing.
+    /// Puts `size` branches into one invocation. This is cheaper for short calls. In the direct call it changes nothing.
+    ///
+    /// Each branch must begin with a call, and that function cannot have `batch`, `at_most_once`, `limit` or `transaction`. These
+    /// first calls run concurrently in one process, and share its memory and processors. If a branch has a second call, the
+    /// branch does not wait for the rest of its chunk: the second call starts as soon as the first has ended.
+    ///
+    /// If the process crashes, the platform invokes the chunk again, and the calls without a commit run again. If the chunk keeps
+    /// crashing, each unfinished call gets its own invocation.
+    ///
+    /// A chunk is made smaller if it would exceed the backend's maximum, or if its arguments do not fit into the payload of one
+    /// invocation. This method has no effect if the function's `retry(backoff = …)` is at least as long as its `timeout`.
     ///
     /// # Panics
     /// If `size` is 0.
@@ -243,10 +265,13 @@ where
 /// that are `Ok`. Returns their values in the order of the items. `first_ok(0, …)` returns an empty `Vec` at
 /// once.
 ///
-/// In a distributed run each branch is a separate chain of functions, and there can be up to 128 branches.
-/// Once the outcome is decided, the
-/// other branches begin no call and no wait. A function that has begun may finish, and its result is dropped. If a
+/// In a distributed run each branch is a separate chain of functions, and there can be up to 128 branches. Once the outcome is
+/// decided, the other branches begin no call and no wait. A function that has begun may finish, and its result is dropped. If a
 /// branch fails because its platform gave up on it, the run does not fail: the branch counts as one that is not `Ok`.
+///
+/// The branches start in order. If a branch wins without any call or wait, for example with a cached value, the later branches do
+/// not start. Otherwise the first calls of all branches are sent at the same time. Such a call may wait in a queue, and then
+/// still runs after the race has ended. In a direct call the timing differs, so other branches may win.
 ///
 /// # Errors
 /// If so many branches are not `Ok` that `k` cannot be reached, the `Err` of the first item, in list order,
@@ -322,6 +347,11 @@ pub(crate) fn check_first(k: usize, branches: usize) {
 
 /// Runs up to twelve different branches at the same time, each a call, a wait or an `async` block, and waits for
 /// all. Returns their values as a tuple.
+///
+/// You can put the futures into variables, as in `let a = f(); let b = g(); join!(a, b)`. A future cannot be serialised, so the
+/// statement directly after the `let`s must await them, and must keep their order: `join!(b, a)` is refused.
+///
+/// Reading a message changes the variable of its reader. So only one branch may read from each topic.
 #[macro_export]
 macro_rules! join {
     ($($branch:expr),+ $(,)?) => { $crate::private::join!($(::core::future::IntoFuture::into_future($branch)),+) };
@@ -368,6 +398,9 @@ macro_rules! race {
 ///
 /// The other arms begin no further call. An answer that an arm borrows can be awaited again if it loses.
 ///
+/// In a direct call, `tokio::select!` picks a random arm among those that are ready, unless you write `biased;`. In a run, the
+/// topmost arm always wins.
+///
 /// ```
 /// # use jointlambda_runtime::{select, wait::{callback, sleep}};
 /// # tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap().block_on(async {
@@ -397,7 +430,7 @@ pub fn fail_fast_ok<T, E, F: IntoFuture<Output = Result<T, E>>>(branch: F) -> F:
 /// A tuple of `Result`s with one error type.
 #[diagnostic::on_unimplemented(
     message = "the branches of `try_join!` give `Result`s with one error type, and these give `{Self}`",
-    label = "not all are such `Result`s",
+    label = "`try_join!` returns the first `Err` of any branch, so each branch must give a `Result` with the same error type",
     note = "where no branch can fail, use `join!`; one that cannot fail beside others ends with `Ok(…)`"
 )]
 pub trait AllOk {

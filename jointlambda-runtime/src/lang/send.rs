@@ -71,6 +71,8 @@ impl<T: Travel, R> Topic<T, R> {
     /// Sends a message from a workflow function to the run of `W` with this key. It is stored once, also across crashes,
     /// redrives and releases. Both workflows must be in one application, and have one home.
     ///
+    /// A message from another run gets no reply.
+    ///
     /// The direct call reaches other runs only in the test kit. Elsewhere it returns [`NotSent::NoSuchRun`].
     ///
     /// # Panics

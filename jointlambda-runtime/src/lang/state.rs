@@ -37,10 +37,15 @@ inventory::collect!(Init);
 /// The types that this process was provided with, for the message about a missing one.
 static PROVIDED: Mutex<Vec<&str>> = Mutex::new(Vec::new());
 
-/// Gives this process the value that [`state`] returns for its type. So `main` can hand a dependency to the functions, and
-/// no `#[init]` is needed. Call it before workers start.
+/// Gives this process the value that [`state`] returns for its type. So `main` can hand a dependency to the functions, and no
+/// `#[init]` is needed. Call it before workers start. In a test, `Conditions::init` wins.
 ///
-/// Binaries from `main!` and `serve!` have no `main` of yours, so they use `#[init]`. In a test, `Conditions::init` wins.
+/// Binaries from `main!` and `serve!` have no `main` of yours, so they use `#[init]`.
+///
+/// The CLI that `main!` generates therefore lacks every provided value. Its commands `run`, `resume` and `redrive` run functions
+/// in the CLI's own process, unless you name a deployment with `--target`. They also do so with `--target server --database URL`.
+/// A call that lacks its value there waits for another process, but a call with `at_most_once` fails. So if such a function needs
+/// a provided value, pass `--target server` without `--database`. Only then does the CLI leave all functions to your service.
 ///
 /// # Panics
 /// If the process already has a `T`, or is creating one.

@@ -26,6 +26,8 @@ const MAX_CALL_BYTES: usize = 32 * 1024 * 1024;
 ///
 /// Declare it in the workflow's module, as `#[stream] pub const TOKENS: Stream<String> = Stream::named("tokens");`.
 /// [`Client::follow`](crate::Client::follow) reads it. Chunks are stored as JSON.
+///
+/// A stream has at most 1,000,000 parts. `emit` discards its chunk in a batch function, and in a direct call outside of a test.
 pub struct Stream<T> {
     name: &'static str,
     of: PhantomData<fn() -> T>,
@@ -71,6 +73,9 @@ impl<T: Travel> Stream<T> {
 
     /// Like [`write`](Self::write), but keeps the chunks of earlier attempts. `produce` gets the last of them, and continues
     /// from there. So a chunk can serve as a checkpoint of long work.
+    ///
+    /// If a migration has changed the arguments of the call, the type of its chunks or the type of its value, the old checkpoints
+    /// no longer fit. `produce` then runs from the beginning.
     ///
     /// # Errors
     /// Those of `produce`.

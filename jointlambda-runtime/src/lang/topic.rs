@@ -24,6 +24,9 @@ use crate::{
 /// Declare it in the workflow's module, as `#[topic] pub const CART: Topic<Change> = Topic::named("cart");`. The workflow
 /// function [opens](Self::open) it, and [`Client::send`](crate::Client::send) appends to it. A topic
 /// [with replies](Self::with_replies) also has their type, `R`.
+///
+/// A subroutine can take the reader as `&mut Messages<T>`. The branches of a `join!` can each read a topic of their own. To share
+/// a topic between modules, write `#[topic] const ORDERS: Topic<u64> = other::ORDERS;`.
 pub struct Topic<T, R = NoReplies> {
     name: &'static str,
     of: PhantomData<fn() -> (T, R)>,

@@ -135,8 +135,12 @@ impl Sleep {
 
 /// Waits for seconds or for months, while nothing runs and nothing is billed.
 ///
-/// In a distributed run the wait has a row, and the sweep that runs each minute continues from there. So the
-/// run continues up to a minute late. A wait of up to 2 seconds happens in place.
+/// In a distributed run, a sleep is a stored timer. On PostgreSQL the timer fires up to about a second late. On AWS and Alibaba
+/// Cloud the sweeper fires it, up to a minute late.
+///
+/// A sleep of up to 2 seconds normally needs no timer: the process that ran the previous call sleeps, and then continues the run.
+/// That process has the time limit of the function for which it was started. If the sleep would leave less than half a second of
+/// that time, a timer is used. If no call came before such a sleep, the client sleeps inside `Client::start`.
 ///
 /// ```
 /// # use jointlambda_runtime::wait::sleep;
@@ -334,7 +338,7 @@ async fn plain<T: Travel>(id: TicketId, wanted: u32) -> Vec<T> {
     message = "a workflow cannot wait for `{Self}`",
     label = "not a function of the workflow, a `sleep`, or an answer to a `callback`",
     note = "await a method or an `async` block of the workflow where it is written, and not through a variable",
-    note = "move any other future, such as a request, into a `#[function]`, and `.await` a call of that"
+    note = "no process runs while a workflow waits, so nothing would poll any other future, such as a request: move it into a `#[function]`, and `.await` a call of that"
 )]
 pub trait Awaited {
     /// The output of the wait.

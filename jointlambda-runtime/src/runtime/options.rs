@@ -246,6 +246,24 @@ impl Options {
 
     /// Stores only what a step has changed in a large value. This is the default. Several values may then share an object,
     /// so a function may read bytes of values that it does not use.
+    ///
+    /// The bytes of a large variable are spread over at most 16 objects. When a variable would need more objects, the step merges
+    /// some small objects into the new object that it writes.
+    ///
+    /// | If a step | The step stores |
+    /// |---|---|
+    /// | does not change the variable | only a reference to the existing objects |
+    /// | adds to the variable, or removes from it | at most one new object. Because of the merging, a step writes on average about three times as many bytes as it adds |
+    /// | changes the whole variable | the whole variable |
+    /// | passes a borrow of the variable to a function on another cloud | the whole variable, on that cloud |
+    /// | changes the variable, and then calls a function on another cloud | the whole variable, on that cloud |
+    ///
+    /// If no code between two steps uses the variable, the process does not read the variable's objects. Otherwise the process
+    /// fetches them in parallel, except those that it has cached. For each workflow, a process caches up to 32 MB of objects and
+    /// values.
+    ///
+    /// An object with outdated bytes is kept as long as the other large values of its run. A redrive and a migration write the
+    /// whole variable once more.
     #[must_use]
     pub fn stores_deltas(self) -> Self {
         Options { stores_deltas: true, ..self }

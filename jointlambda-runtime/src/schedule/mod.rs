@@ -76,6 +76,8 @@ impl Runtime {
     }
 
     /// Waits while workers run the schedule in a table of `moved_from`. Otherwise each tick would get a run in both tables.
+    ///
+    /// The new workers take the schedule over once the old schedule is paused, or no old worker runs.
     async fn wait_for_old_schedules(&self, warn_every: Duration) {
         let runs_there = async |old: Runtime| {
             let state: State = cell(&old, self.definition.name).await?.value()?;

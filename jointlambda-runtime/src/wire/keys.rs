@@ -34,6 +34,8 @@ static WITHOUT_SECRET: LazyLock<Hmac<Sha256>> =
 /// flight. Without a secret, events are not signed and all are accepted, and anyone can make tickets.
 /// The entry `none` after a secret still accepts those events and tickets, for the runs that began without a secret.
 ///
+/// The stored calls of a batch are signed too, so even someone who may write to the tables cannot forge them.
+///
 /// ```
 /// use jointlambda_runtime::keys::Keys;
 ///

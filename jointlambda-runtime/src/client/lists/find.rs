@@ -30,8 +30,13 @@ impl<W> Client<W> {
     /// A page of up to `most` runs that match, the newest first, with their tags and activities. If
     /// [`RunList::next`] is set, more may follow, even after an empty page.
     ///
-    /// PostgreSQL has indexes for times, statuses, tags and prefixes. On AWS and Alibaba Cloud, a search reads the whole table
-    /// if a run that has returned a value can match.
+    /// PostgreSQL has indexes for times, statuses, tags and prefixes. Workers create these indexes if the table has under 100 MB.
+    /// Otherwise `doctor` says what to run.
+    ///
+    /// On AWS and Alibaba Cloud, a search reads the whole table if a run that has returned a value can match. A search for open
+    /// runs reads all open runs. A search for unsuccessful runs reads the newest of those, until the page is full.
+    ///
+    /// A filter by activity reads the steps of one open run after another, until the page is full.
     ///
     /// # Errors
     /// The store fails.

@@ -44,7 +44,12 @@ pub struct Asking<'a, R> {
 
 impl<W> Client<W> {
     /// [Sends](Self::send) a message, and waits for the run's [reply](crate::topic::Messages::reply) to it. The reply comes from
-    /// committed state, and never changes: asking again with the same id returns it again.
+    /// committed state, and never changes: asking again with the same id returns the same reply.
+    ///
+    /// That holds for as long as the run is stored, also for a client of another version. In a series, it holds only while the
+    /// series remembers the message id.
+    ///
+    /// If a restore of the database has lost the message, this fails. Ask again with the same id.
     ///
     /// # Errors
     /// Those of [`send`](Self::send), and [`SendError::NoReply`] if the run ends without a reply.

@@ -82,6 +82,17 @@ impl<W> Client<W> {
     /// Follows a stream of the run that `key` names, from the part with the index `from`. The stream lasts through redrives and
     /// moves, and is kept as long as its run. To continue where an earlier follower has stopped, use [`Follower::after`].
     ///
+    /// On PostgreSQL, followers are woken by `NOTIFY`. Each process also polls 16 times a second, with one query for all its
+    /// followers.
+    ///
+    /// A run that has expired or was purged gives `FollowError::NoSuchRun`. If your bookmark is from such a run of a series,
+    /// follow the run that `Series::current` returns, with `after(bookmark)` and `across_runs()`. The follower then continues
+    /// with the next run after the bookmark that is still stored.
+    ///
+    /// If a restore of the database has lost parts that the follower has read, the follower reads the stream again from index 0.
+    /// If the whole run is lost, the stream ends, and a follower of a series continues with the run that is now current. A saved
+    /// index may then name other data, so begin again at 0.
+    ///
     /// # Errors
     /// See [`FollowError`].
     pub async fn follow<T: Travel>(
@@ -131,6 +142,11 @@ impl<W> Client<W> {
 
 impl<T: DeserializeOwned> Follower<T> {
     /// Continues with the next run of the [series](Client::series) when a run has ended, and so never ends.
+    ///
+    /// The follower skips runs that have expired or were purged, and misses no run that is still stored. Each skipped run costs
+    /// one read, in batches of 100. If a failover has lost the run that the follower was reading, the follower goes back to the
+    /// last run that the database still has. If the series expires or is purged, and then starts again, the follower finds the
+    /// new run within 10 minutes.
     #[must_use]
     pub fn across_runs(mut self) -> Self {
         self.reader.crosses_runs = true;

@@ -2,6 +2,11 @@
 //!
 //! Any run may have expired or have been purged, so the search looks at every number. It does so page by page, and another
 //! follower can take it over.
+//!
+//! The run of a bookmark may be gone because the database was restored. The series then uses the numbers of its lost runs again,
+//! so a new run may have a lower number than the bookmark's run. The search therefore checks the 99 runs before that run, finds
+//! the last of them that started before it, and goes forward from there. If it finds none, it goes forward from the first run of
+//! the series. Unless the database has lost writes, the follower does not get the earlier runs again.
 
 use std::ops::{ControlFlow, Range};
 

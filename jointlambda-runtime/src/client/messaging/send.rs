@@ -36,7 +36,9 @@ pub enum SendError {
     #[error("there is no run with the key `{}`: start it first", .0.escape_debug())]
     NoSuchRun(String),
     /// The run has ended, or is being cancelled.
-    #[error("the run {0}: only an open run accepts a message")]
+    #[error(
+        "the run {0}: only an open run accepts a message, so redrive it if it has failed, or start another run"
+    )]
     Ended(Status),
     /// The workflow does not open this topic, in the version of the run.
     #[error("the run has no topic `{}`: {}", .topic.escape_debug(), options(.known))]
@@ -77,7 +79,9 @@ pub enum SendError {
     #[error("this id already names another message: give each message its own id")]
     OtherMessage,
     /// The run has closed the topic.
-    #[error("the run has closed this topic, and reads no more of its messages")]
+    #[error(
+        "the run has closed this topic, and reads no more of its messages: start another run, or send to a series"
+    )]
     Closed,
     /// The topic has as many messages as one loop can read.
     #[error(
@@ -91,6 +95,9 @@ pub enum SendError {
     #[error("the topic `{}` has no replies: only send to it, or declare it as `Topic<Message, Reply>`", .0.escape_debug())]
     NoReplies(String),
     /// The message is stored, and the run has ended without a reply to it. A redrive may still give one.
+    ///
+    /// The run has not read the message, or has not called `reply`. To reply to every message, let the workflow call
+    /// `next_or_close` until it returns `None`, and reply to each message before the workflow returns.
     #[error("the run {0}, and has not replied")]
     NoReply(Status),
     /// The reply has another type than this client reads.
@@ -110,8 +117,12 @@ pub enum SendError {
         /// Its length.
         bytes: usize,
     },
-    /// The current run of the series takes no more messages, and has not ended yet. Send it again with the same id.
-    #[error("the run of the series takes no more messages, and has not ended yet: send it again")]
+    /// The current run of the series takes no more messages, and has not ended yet. Send the message again with the same id.
+    ///
+    /// Either the run has closed the topic and is still working, or no worker is running to finish the run.
+    #[error(
+        "the run of the series takes no more messages, and has not ended yet: send it again, with the same id"
+    )]
     Closing,
     /// The newest run of the series has ended without a value, and still has the state. The message is not stored.
     #[error(

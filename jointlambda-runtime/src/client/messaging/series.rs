@@ -74,6 +74,20 @@ pub fn series_of(key: &str) -> Option<&str> {
 impl<W> Client<W> {
     /// The series with this key: at most one open run at a time, and a new one when a message finds none. So one key serves a
     /// customer for years. Its runs have keys such as `ada@5f3a9c01.7`, and a run with the key `ada` is not one of them.
+    ///
+    /// The key of a series has up to 236 bytes. Run keys of the form `ada@5f3a9c01.7` are reserved: any text, `@`, eight
+    /// lower-case hex digits, a dot and a number. If a workflow has topics, you cannot start a run with such a key yourself.
+    ///
+    /// # How long a series is kept
+    /// A series remembers a message id for as long as it stores a run, or with `series = "restart"` for the `retention`. If a
+    /// redrive postpones the expiry of a run, the ids of its unread messages are remembered for longer too. The series is kept
+    /// for as long as its newest run, even while no worker runs.
+    ///
+    /// The time between a run's deadline and its expiry is a margin in which you can still redrive the run. A redrive gives the
+    /// run its full deadline again, which shortens the margin. So the redrive postpones the expiry if the margin would fall below
+    /// half of its original length, or below the `retention`. For example, a run with a deadline of 400 days expires after about
+    /// 800 days. A redrive on day 100 leaves that expiry as it is, and a redrive on day 300 postpones it. The large values of a
+    /// branch that has already failed keep their old expiry, so redrive such a branch before they expire.
     pub fn series(&self, key: impl Into<String>) -> Series<W> {
         Series {
             of: AnySeries { core: self.core.clone(), key: key.into(), input: None },

@@ -28,6 +28,19 @@ impl<W> Client<W> {
     ///
     /// **Its calls have new ids, so it repeats effects.** A dry run lists them in [`RunRepair::repeats`].
     ///
+    /// If the source has made the call more than once, because of a redrive or a repair, the fork begins with the values of the
+    /// most recent call. The fork skips the messages that the source had read by then. A sender that repeats a message gets the
+    /// source's reply if the source had replied before that call, and otherwise the fork's own reply.
+    ///
+    /// The fork may fail at a step that starts a run under a fixed key, and the result warns if the source has reached such a
+    /// step:
+    ///
+    /// - A child whose key the workflow chose fails, because the source's child has that key. Set the variable from which the key
+    ///   is made.
+    /// - A detached run with the same input starts no second run. With another input the fork fails, so change that key in the
+    ///   same way.
+    /// - `detach(Successor)` always fails, because a fork is not part of the series.
+    ///
     /// # Errors
     /// See [`RepairError`].
     pub async fn fork(

@@ -119,6 +119,13 @@ impl<W> Client<W> {
     /// A run that has failed, has returned an `Err` or was cancelled is redriven, and so are the failed branches of an open one. A
     /// call keeps its id, also with new arguments, and a wait keeps its time.
     ///
+    /// Nothing changes if the workflow's code panics on a given result. Once a call was given an `Ok`, no later redrive makes
+    /// that call again. A call that waits for its retry keeps its count of attempts, and tickets stay valid.
+    ///
+    /// The record has who made the repair, when and why, and the first 1,024 bytes of each value before and after the edit.
+    /// `status` lists a repair that was interrupted or came too late as "a repair without effect". A repair does not postpone the
+    /// expiry of the run or its records, except in a held series.
+    ///
     /// # Errors
     /// See [`RepairError`].
     pub async fn repair(

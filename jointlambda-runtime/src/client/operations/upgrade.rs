@@ -100,6 +100,15 @@ impl<W> Client<W> {
     /// calls. AWS and Alibaba Cloud cannot tell, so there an open call is made again, with the same id. Its key, tickets, messages
     /// and children stay valid, and its waits keep their times. Idempotent.
     ///
+    /// The run keeps its start time, and a deadline that the workflow states. A default deadline grows by the waits that the new
+    /// version adds, except in a child. Afterwards `status` prints a new ticket for each wait for a signal, and both tickets
+    /// work. If the old code still finishes an open call, that result is discarded. A sweep finishes a migration that was
+    /// interrupted, so that run may continue a few minutes late.
+    ///
+    /// A run migrates at most 100 times. A redrive or a repair of an open run counts towards this limit, except a repair that
+    /// only gives or fails a running call. A release in place does not count, and the redrives of an ended run have a separate
+    /// limit of 100.
+    ///
     /// # Errors
     /// The lock file cannot be used, the run does not exist, or the stores fail.
     pub async fn upgrade(&self, run: &RunId, mode: UpgradeMode) -> Result<RunUpgrade, UpgradeError> {

@@ -28,8 +28,19 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Shown {
-    /// The variables of `show(…)` by name, as they were when the workflow function last reached a call, a fan-out or a
-    /// wait. One that a branch of `join!` changes is as that branch has it. One that is not declared yet is missing. So is a large one, once the run has ended.
+    /// The variables of `show(…)` by name, as they were when the workflow function last reached a call, a fan-out or a wait.
+    ///
+    /// A variable that is not declared yet is missing. During consecutive calls of `pure` functions that share a commit, you see
+    /// the values from before the first call.
+    ///
+    /// If a branch of `join!` changes a variable, you see the value in that branch. Changes to a branch's own copy of a variable
+    /// are not shown. A branch does not store a value that it will overwrite without reading it again. So while `work` runs in
+    /// `list.push(1); work().await; list = Vec::new();`, you see `list` without the `1`. Only a change through a method or a
+    /// field can be hidden in this way, and not an assignment such as `rows += 1`.
+    ///
+    /// The end of a run deletes its values from the object store, so a large variable is missing from then on. After a call, that
+    /// affects the variables that do not fit into a row. After a fan-out or a wait, it may affect any variable over 128 bytes, if
+    /// all variables together had more than 1 KB.
     pub variables: BTreeMap<String, serde_json::Value>,
     /// The fan-out that the workflow function waits for, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -17,8 +17,18 @@ impl<W: Workflow> Client<W> {
     /// Like [`start`](Self::start), in a transaction on the database of the runs. The run exists exactly if the
     /// transaction commits, and begins then. Until then, another start of this key waits.
     ///
+    /// This takes a transaction of sqlx, tokio-postgres or deadpool-postgres. Every isolation level works, and so does PgBouncer.
+    /// After the commit, an idle worker begins the run within about 100 ms.
+    ///
+    /// Large inputs and tags are stored outside the transaction. After a rollback, they expire.
+    ///
+    /// If the transaction has `synchronous_commit = off` or `local`, this raises the setting to `on` for that transaction. The
+    /// run may begin as soon as the commit is visible, so the commit must be durable. Other values, such as `remote_write`, stay
+    /// as they are.
+    ///
     /// # Errors
-    /// Those of `start`, or the transaction is on another database. Only [`StartError::Transaction`] aborts it.
+    /// Those of `start`, or the transaction is on another database, even a copy of the right one. Only
+    /// [`StartError::Transaction`] aborts the transaction.
     pub async fn start_in<D>(
         &self,
         transaction: &mut impl Transaction<D>,

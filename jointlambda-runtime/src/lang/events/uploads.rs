@@ -2,6 +2,9 @@
 //!
 //! The forms are those of "Event message structure" and "EventBridge event message structure" in S3's guide, and of "Event
 //! notifications" in the guide of OSS.
+//!
+//! The guides do not say whether EventBridge and OSS URL-encode the names of objects. We assume that they do not, and `verify`
+//! checks that for EventBridge.
 
 use serde::{Deserialize, Serialize};
 

@@ -28,7 +28,27 @@ static OF_TESTS: Mutex<BTreeMap<u128, Bytes>> = Mutex::new(BTreeMap::new());
 /// [`Home::keep`](super::Home::keep) makes one, and only [`Home::open`](super::Home::open) reads its value. Any code on any cloud
 /// may carry the handle, which says nothing about the value. So two handles cannot be compared, and `Debug` shows nothing.
 ///
-/// A handle is valid only for the `T` that was kept. After a change of `T`, runs that hold such a handle stay on their version.
+/// A handle is valid only for the `T` that was kept. After a change of `T`, runs that hold such a handle stay on their version,
+/// because no `#[upgrade]` function can open a resident.
+///
+/// # How long a resident lasts
+/// A resident outlives its run. So a child can return a handle, and a handle works after a redrive or a migration, which do not
+/// extend its life. `purge` deletes a run's residents. The bucket deletes any other resident with the large values, by default
+/// after 19 days. On PostgreSQL, residents go when their run is removed. `open` returns an error for a resident that is gone. To
+/// hold a value for longer, as a series or a recipient does, open it and keep it again.
+///
+/// # Who can read residents and uploads
+///
+/// | holder | uploads | residents |
+/// |---|---|---|
+/// | the role of a version at home | reads | reads and writes, if the workflow has a `home` function |
+/// | the role of a function for HTTP, events or signals | reads | is denied |
+/// | a role in another region | reads only with `shared = true` | is denied |
+/// | the access key for the other cloud | reads only with `shared = true` | has no permission |
+/// | the CLI's access key | has no permission | lists and deletes |
+///
+/// If a function on another cloud may not write to the home table, it stores the text of that error in its own table. That text
+/// has none of the run's data.
 pub struct Resident<T> {
     address: Address,
     /// In a direct call, the encoded value. It is never serialised.

@@ -49,7 +49,7 @@ pub fn is_not_shared<K: NotShared<T>, T>(_: Kind<K, T>) {}
 /// Whether serialising a `T` keeps all of its state.
 #[diagnostic::on_unimplemented(
     message = "`{T}` forgets across a call that it has ended",
-    label = "this variable lives across a call",
+    label = "this variable lives across a call, and a `RangeInclusive` does not serialise whether it has ended",
     note = "use a range that does not hold its end, `1..n + 1`, or write `for i in 1..=n`"
 )]
 pub trait Whole<T> {}
@@ -63,7 +63,7 @@ pub fn is_whole<K: Whole<T>, T>(_: Kind<K, T>) {}
 /// Whether the elements of a type `T` have the same order after they have travelled.
 #[diagnostic::on_unimplemented(
     message = "`{T}` has another order after a call, and is read before and after one",
-    label = "what is made of the two readings would not fit together",
+    label = "each process orders a `HashMap` or `HashSet` differently, so the two iterations would not match",
     note = "use a `BTreeMap` or `BTreeSet`, or put the elements into a `Vec` before the call"
 )]
 pub trait Ordered<T> {}

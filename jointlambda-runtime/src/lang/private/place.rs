@@ -55,7 +55,7 @@ pub fn as_it_was<'a, T>(copy: &'a Option<T>, place: &'a T) -> &'a T {
 /// Whether nothing changes a place of type `T` before a method is called on it.
 #[diagnostic::on_unimplemented(
     message = "this `{T}` may be changed by an argument of the method that is called on it",
-    label = "Rust may have copied it before",
+    label = "a method that takes `self` gets a copy from before the change, and one that takes `&self` sees the change; jointlambda cannot tell which this is",
     note = "evaluate the argument before, in a `let`"
 )]
 pub trait Stays<T> {}
@@ -99,7 +99,7 @@ scalars!(u8 u16 u32 u64 u128 usize i8 i16 i32 i64 i128 isize f32 f64 bool);
 #[diagnostic::on_unimplemented(
     message = "Rust evaluates the left side of this assignment before the call, unless both sides are numbers",
     label = "the sides are of the types `{Self}`",
-    note = "evaluate the right side before, in a `let`"
+    note = "jointlambda always evaluates the right side first, so the left side would see what the right side changes: evaluate the right side before, in a `let`"
 )]
 pub trait Scalars {}
 

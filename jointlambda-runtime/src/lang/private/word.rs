@@ -19,7 +19,7 @@ use crate::lang::{
 /// The types that the functions of the language return.
 #[diagnostic::on_unimplemented(
     message = "this is not jointlambda's function, but another one of that name",
-    label = "in a workflow this name is a word of the language",
+    label = "inside a workflow, this name always means jointlambda's function",
     note = "`fan_out`, `try_fan_out`, `first_ok`, `catch` and `sleep` mean jointlambda's, and `join_all` and `stream::iter` those of `futures`: give the other one another name, or import ours"
 )]
 pub trait Word {}

@@ -35,6 +35,11 @@ const MAX_CLOCK_OFF_MS: u64 = 5 * 60 * 1000;
 #[non_exhaustive]
 pub enum StartError {
     /// The key names a run with another input, or with other values in its context.
+    ///
+    /// If the input arrives as JSON, the JSON that the client sent is compared, and not the deserialised value. Spaces and the
+    /// order of object keys are ignored. So a client that repeats its old JSON gets the same run, even after a release has added
+    /// a field with a default to the input type. If a Rust client passes a value, the serialised values are compared, and the
+    /// order of a map's entries is ignored. Repeated messages are compared in the same way.
     #[error(
         "the key `{key}` already names a run with another input: use the same input to resume it, or another key"
     )]
@@ -61,6 +66,8 @@ pub enum StartError {
         bytes: usize,
     },
     /// The key has the form of a run in a series, and there is no such run. Only its series can start one.
+    ///
+    /// A run with this run key would receive the messages for that series.
     #[error("the key `{}` belongs to a run of a series: use another key, or send a message to the series", .key.escape_debug())]
     #[non_exhaustive]
     KeyOfSeries {

@@ -39,6 +39,19 @@ const MAX_FETCHED: u64 = 32 << 20;
 const MAX_DETAILED: usize = 200;
 
 /// Which values [`Client::inspect`](crate::Client::inspect) reads.
+///
+/// Not every value is kept in full:
+///
+/// | value | what is kept |
+/// |---|---|
+/// | the input, and the result of a call | the beginning, at most 4 KB |
+/// | the result of a call that ends a run or a branch | only the value of that run or branch |
+/// | arguments and variables | all of them, but large values only until the run returns, migrates or is redriven |
+/// | values that pass between consecutive `pure` calls | nothing |
+/// | errors of attempts | 1 KB of each of the first 32 errors |
+///
+/// The copy of an input or a result must not raise your bill. So it fills only the unused part of a billing unit, in a row that
+/// is written anyway, and may be empty. The unit is 1 KB on DynamoDB and 4 KB on TableStore, and 8 KB is assumed on PostgreSQL.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ValuesOf {

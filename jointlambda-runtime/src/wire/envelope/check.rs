@@ -1,5 +1,9 @@
 //! Checks that an envelope or row can come from a definition. Both are untrusted, so every index in them is
 //! checked before it is used.
+//!
+//! Invocations, stored records, settings and inputs each have a maximum size, and their content is validated after decoding. A
+//! function drops an invocation whose run starts over a year from now, or whose deadline is later than any client can set. If an
+//! object in a bucket has grown since it was stored, the read stops early with an error.
 
 use super::{
     AtMost, Batch, Call, Chunk, Continuation, Envelope, FanIn, Fork, Frame, Launch, LimitTask, MAX_DEPTH,

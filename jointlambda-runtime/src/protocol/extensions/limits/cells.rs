@@ -1,5 +1,8 @@
 //! Limits on any table. A key is a cell, and each request is one [step](super::step).
 //!
+//! Each call updates the cell of its key twice, and an update takes two reads and a write. Calls that arrive together share an
+//! update.
+//!
 //! A waiter joins its page before it reads the cell. A process that marks a queue as empty reads the page again after the swap. So one of the
 //! two sees the other, and no waiter is forgotten. While calls wait, the cell names one delayed event, which sends the next.
 //!

@@ -2,6 +2,9 @@
 //!
 //! Each database counts the permits of its own calls, so together they would admit twice as many. The old workers may know nothing
 //! of the new databases. So a new call takes a permit in both places: its own, and one that the old database lends.
+//!
+//! Old calls have priority in the old database. A read-only old database runs no more calls, so new calls then need no permit
+//! from it. The first new workers copy an operator's changes of a limit from the old database.
 
 use std::time::Duration;
 
