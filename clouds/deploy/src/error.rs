@@ -11,13 +11,17 @@ pub enum SettingsError {
     #[error(transparent)]
     Mistake(#[from] Mistake),
     /// The environment names a function that the workflow does not have.
-    #[error("JOINTLAMBDA_FUNCTION is `{name}`, and the workflow has no such function: deploy this version")]
+    #[error(
+        "JOINTLAMBDA_FUNCTION is `{name}`, and the workflow has no such function, so the binary and its environment are of different versions: deploy this version"
+    )]
     UnknownFunction {
         /// The name in the environment.
         name: String,
     },
     /// A variable of a function's environment is not set.
-    #[error("{0} is not set: a deployed function has it in its environment, see `cargo jointlambda build`")]
+    #[error(
+        "{0} is not set: a deployed function has it in its environment, see `cargo jointlambda build`; this binary runs only on AWS Lambda or Function Compute, so use the workflow's CLI on your machine"
+    )]
     NotDeployed(&'static str),
     /// There are no credentials.
     #[error("no credentials for the cloud `{cloud}`: {missing} is not set; {hint}")]

@@ -126,8 +126,13 @@ impl Api {
         Ok(Api::new([(AnyWorkflow::of::<W>(), client.cast())], keys)?)
     }
 
-    /// The same service, which keeps one response open for each follower of a stream. Otherwise a response ends with its first
-    /// events, and the follower comes back.
+    /// The same service, which keeps one response open for each follower of a stream.
+    ///
+    /// One process keeps up to 4,096 responses open at once. A response ends when its token expires, or when the database cannot
+    /// be read: at once with `ids=bookmarks`, and otherwise after about two minutes of retries.
+    ///
+    /// Without `streaming`, a response ends with its first events, and the follower reconnects. Such a response takes at most
+    /// 25 s, and has up to about 256 KB of events.
     pub fn streaming(self) -> Streaming {
         Streaming(self)
     }

@@ -2,6 +2,9 @@
 //!
 //! An event that can never start a run is kept in the bucket, and leaves its queue. So it holds up no other, and a queue needs no
 //! limit of deliveries, which an outage would use up.
+//!
+//! An invocation with a bad event fails with a short reason and the name of the file. If the function fails between storing a run
+//! and invoking its first call, the sweeper continues the run.
 
 mod packed;
 pub mod resend;

@@ -68,6 +68,8 @@ pub enum EmbeddedError {
     #[error(transparent)]
     Redrive(#[from] RedriveError),
     /// The store on disk broke: it is full, or damaged. What was committed is kept.
+    ///
+    /// If the disk is full, free some space, and run the same command again.
     #[error("cannot continue the run, its store is broken: {0}")]
     Store(StoreError),
 }

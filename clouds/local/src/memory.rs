@@ -33,15 +33,19 @@ impl Memory {
     /// An estimate counts each byte this often, because a value is in memory both encoded and decoded.
     pub const ESTIMATE_FACTOR: usize = 2;
 
-    /// Estimates the memory of an execution from its event and its objects. It takes the objects that the execution holds
-    /// at once, or those that it loads between two writes to a table if they are larger, times
-    /// [`ESTIMATE_FACTOR`](Self::ESTIMATE_FACTOR). What a function allocates for itself does not count.
+    /// Estimates the memory of an execution from its event and its objects.
+    ///
+    /// The estimate takes the objects that the execution holds at once, or those that it loads between two writes to a table if
+    /// they are larger, times [`ESTIMATE_FACTOR`](Self::ESTIMATE_FACTOR). What a function allocates for itself does not count,
+    /// and nor does what a value gains when it is decoded.
     pub const fn estimated() -> Self {
         Memory { heap: None, divisor: 1 }
     }
 
-    /// Counts what an execution allocates while it is polled. No other thread may allocate meanwhile, so this needs virtual
-    /// time and a process of its own.
+    /// Counts the real heap: what an execution allocates while it is polled.
+    ///
+    /// This needs a global allocator that counts, such as that of the crate `peak_alloc`. No other thread may allocate meanwhile,
+    /// so the test also needs virtual time and a process of its own. cargo-nextest gives each test such a process.
     pub const fn counted(heap: Heap) -> Self {
         Memory { heap: Some(heap), divisor: 1 }
     }

@@ -39,8 +39,7 @@ const CHUNKS_AHEAD: usize = 16;
 /// A Python module, and the processes that keep it loaded. Declare it as a `static`, and name it in
 /// `#[function(python = …)]`.
 ///
-/// The interpreter is `JOINTLAMBDA_PYTHON`, or `python3`. It looks for the module in the folder `python`, and then wherever
-/// it usually does. Values are passed as JSON.
+/// The interpreter is `JOINTLAMBDA_PYTHON`, or `python3`. Values are passed as JSON.
 ///
 /// ```no_run
 /// # use jointlambda_python::Python;
@@ -50,6 +49,69 @@ const CHUNKS_AHEAD: usize = 16;
 ///     MODEL.call("classify", (url,)).await
 /// }
 /// ```
+///
+/// # Where the module is found
+/// The interpreter uses the first of these folders that exists, and then its usual search path:
+///
+/// 1. `python` beside the binary;
+/// 2. `python` beside your `Cargo.toml`, if you start the binary with cargo;
+/// 3. `python` in the working directory.
+///
+/// A worker imports the module when it starts, unless `--only` excludes all functions that use it. The commands `run` and
+/// `doctor` import it too. If the interpreter is in a virtual environment, the programs of that environment come first in
+/// Python's `PATH`. What Python prints goes to stderr unchanged, even with JSON logs.
+///
+/// # How values become JSON
+/// Each value that Python returns or yields can have up to 64 MB. NaN, infinity and `bytes` cause an error.
+///
+/// | Python returns | JSON has |
+/// |---|---|
+/// | a dataclass, or a model of pydantic 2 | an object |
+/// | a set, a NumPy array, or anything else with `tolist()` | a list |
+/// | a date or a time, a `UUID`, a `Decimal` or a path | a string, in ISO 8601 for dates and times |
+/// | an `Enum` | its value |
+/// | a pandas `Series` with the default index 0, 1, 2, … | a list |
+/// | any other `Series`, or the result of `value_counts()` | an object whose keys are the index labels |
+/// | a pandas `DataFrame` whose index has integers and no name | a list of its rows |
+/// | any other `DataFrame` | an object whose keys are the index labels, and whose values are the rows |
+///
+/// A filter leaves gaps in the index of a `Series`, so call `tolist()` if you want a list. A key of a `dict` can be a NumPy
+/// number, or any value above that becomes a string or a number.
+///
+/// # Interrupted calls
+/// Python is interrupted when the call times out, and when the function has the option `interrupt` and its result is no longer
+/// needed. If two executions of one call are both inside a stream's `write`, and one of them returns `Ok`, Python is interrupted
+/// in the other, even without that option.
+///
+/// A `def` gets a `KeyboardInterrupt`, and the task of an `async def` is cancelled. The module stays loaded. The function then has
+/// one second to return, and so do the threads that it has started with `asyncio.to_thread`. After that second, the process is
+/// killed.
+///
+/// The Rust process tells the cloud that the call has ended only when Python has stopped. Until then, the call counts against its
+/// rate limit. To allow for this wait, the function is deployed with 2 s more than its `timeout`. Lambda allows at most 15
+/// minutes, so with `timeout = "15m"` the 2 s are taken from the `timeout`.
+///
+/// When the worker ends or is killed, Python is killed together with its process group, and no `atexit` handler runs. Python
+/// ignores SIGTERM, so that a worker that is shutting down can finish its calls.
+///
+/// # What a call leaves behind
+/// All calls in one process share one event loop, which keeps running between calls. Closing the loop in your code has no effect.
+/// When a call ends, its unfinished asyncio tasks and its timers from `call_later` are cancelled, and the threads that those
+/// tasks have started with `asyncio.to_thread` are awaited. On Linux, an interrupted call's child processes are killed too. A
+/// thread that you start yourself cannot be stopped, so join such a thread before you return.
+///
+/// To keep something running between calls, such as an HTTP client with a background task, store it in a global variable of your
+/// module, or of another module in the same folder. These then keep running:
+///
+/// - a task, a timer or a `Popen` that is reachable from the variable;
+/// - the tasks that such a task starts;
+/// - a timer such as `loop.call_later(30, client.ping)`, which calls a method of a reachable object, and passes no arguments.
+///
+/// Each call begins with the values that the `contextvars` had after the import, and does not see what an earlier call has set.
+///
+/// # In tests
+/// The simulated clock of a test stands still while Python runs, so the function's timeout never fires. To test the timeout, use
+/// `Conditions::real_io` or `Embedded`.
 pub struct Python {
     module: &'static str,
     processes: usize,
@@ -75,6 +137,15 @@ impl Python {
 
     /// Allows so many concurrent calls, instead of one. Each takes a process, which imports the module for itself.
     ///
+    /// A function that has already started may have to wait for a process, for example if it runs two `call`s concurrently.
+    /// Unlike the time in the queue, this wait counts towards the function's `timeout`. If the function times out during the
+    /// wait, or after a wait that has used more than 1/11 of its remaining time, the call is delivered again without using up an
+    /// attempt.
+    ///
+    /// If all processes are busy when the `wait` of a batch ends, the batch stays in the queue, but accepts no more calls. So a
+    /// short `wait` can fill the queue with small batches. To get fuller batches, set `wait` to about the time that Python needs
+    /// for one batch.
+    ///
     /// # Panics
     /// Unless `count` is from 1 to 256.
     #[must_use]
@@ -84,8 +155,10 @@ impl Python {
         self
     }
 
-    /// Passes only these environment variables to Python, and those that it needs to start, such as `PATH`. A name that ends
-    /// with `*` stands for all that begin like it.
+    /// Passes only these environment variables to Python. A name that ends with `*` stands for all names with that prefix.
+    ///
+    /// Python always gets the variables that it needs to start: `PATH`, `HOME`, `TMPDIR`, `TZ`, `LANG`, `LC_*`, `PYTHON*`,
+    /// `LD_LIBRARY_PATH` and `VIRTUAL_ENV`.
     #[must_use]
     pub const fn only_variables(mut self, names: &'static [&'static str]) -> Self {
         self.inherited = names;
@@ -94,8 +167,13 @@ impl Python {
 
     /// Calls a `def` or an `async def` of the module, with a tuple of arguments.
     ///
-    /// Dropping the future interrupts the function. If that has not returned a second later, its process is killed. If the
-    /// module cannot be imported, the call of a run gets no outcome, and is delivered again.
+    /// Write the arguments as `()`, `(one,)` or `(one, other)`. If Python needs an idempotency key, pass
+    /// `jointlambda::call().id()` as an argument.
+    ///
+    /// Dropping the future interrupts the function. If the function has not returned a second later, its process is killed.
+    ///
+    /// If the module cannot be imported, the call of a run gets no outcome, and is delivered again. The call is also delivered
+    /// again, without using up an attempt, if the import takes longer than the timeout. The import continues in the meantime.
     ///
     /// # Errors
     /// The function raised an exception: the message is `ValueError: …`, and the cause is the traceback. Or an argument or

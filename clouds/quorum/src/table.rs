@@ -61,7 +61,10 @@ impl Table for Quorum {
     /// The user's transaction would commit only one copy of the row.
     async fn create_in(&self, _: &dyn Sql, _: &RowKey, _: NewRow, _: &[Invocation]) -> Result<Option<Bytes>> {
         Err(StoreError::Denied(
-            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum".to_owned(),
+            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum: \
+             use `start` instead of `start_in`, and idempotency keys instead of `transaction`; \
+             in tests, mock the function that has `transaction`"
+                .to_owned(),
         ))
     }
 

@@ -24,6 +24,21 @@ const IS_OURS: &str = "select ''::bytea where current_setting('jointlambda.trans
 ///
 /// `pool` is a `sqlx::PgPool` or a `deadpool_postgres::Pool` for the database of the runs.
 ///
+/// To choose an isolation level, make `set transaction isolation level …` the first statement of `work`.
+///
+/// The call runs again if the pool has no connection. If the connection is lost, the SQL rolls back and the call runs again,
+/// unless PostgreSQL has already committed. If the worker freezes, the SQL rolls back after the function's timeout plus 10 s.
+///
+/// Never execute the statement `commit` in `work`, because that commits the SQL without the call's outcome. If `work` then
+/// returns, the call fails and is not retried. If `work` then panics, or the worker crashes, the call may run again and apply the
+/// SQL twice.
+///
+/// # Streams
+/// In a function with `transaction`, a stream's `write` and `resume` run their closure from the start, and return the value that
+/// it produces this time. No work can be skipped, because the SQL of an earlier execution has rolled back. Use such a stream only
+/// to report progress. A client may receive the complete output of one execution, and then see the output of another execution
+/// replace it. Even the last output may come from an execution whose SQL has not committed.
+///
 /// # Errors
 /// The error of `work`, or a deferred constraint fails. In a run, a lost connection, a conflict and a deadlock are no
 /// `Err`: the call is made again.

@@ -2,6 +2,15 @@
 //!
 //! A server that can keep a response open does so. Elsewhere a response ends with the events that are there, or the first that come, and `EventSource` comes back
 //! with `Last-Event-ID`.
+//!
+//! Without `?ids=`, each part has two ids: the event has the index, and the bookmark follows as a second id without data. Firefox
+//! and WebKit ignore such an id, so a browser gets it as an empty event of the type `bookmark`. A request counts as a browser's
+//! if it has both the header `Pragma` and `?token=`. A client reconnects with the index if a proxy removes one of these, or if
+//! the connection breaks between the two ids.
+//!
+//! The search for the next part of a series may skip many runs that have expired or have written nothing. A *progress id*, a
+//! bookmark without data, then saves the next response that search. A client that gets only indexes receives a progress id only
+//! after a timeout, a failed read, or a search of at least 4 s.
 
 use std::{
     fmt::{Display, Write as _},

@@ -2,6 +2,15 @@
 //!
 //! Both platforms accept larger asynchronous invocations than the queue for failed ones does, and drop those after a few minutes of
 //! retries. None of this needs the settings, so it also works in a release that cannot start.
+//!
+//! The function sends the event every 10 to 30 s, and adds its run key, about 100 bytes, because each invocation has a new
+//! request id. An event that then exceeds the platform's limit is compressed. If it still does not fit, it is kept as a bad
+//! event, even without an outage, and `run --event` can start it. Function Compute may have raised its limit from 128 to 256 KiB,
+//! which the function cannot know, so it assumes the lowest limit that the event fits.
+//!
+//! The response `"postponed": true` promises no run, because the event may still be bad. With `events(key = …)`, its list of runs
+//! is empty. If the function cannot invoke itself, it fails and keeps the event. The platform may retry, so that event may have
+//! both a file and a run.
 
 use std::time::Duration;
 

@@ -2,6 +2,18 @@
 //!
 //! The child sends no request, so an outage never makes a good event look like a bad one. It reads one event from each line of its
 //! input, and prints a line whenever it waits for the next.
+//!
+//! On Alibaba Cloud every event gets a trial. On AWS, events get one if they come in a batch, are delivered again, or are
+//! invocations of over 12 KB. An event fails if it crashes two children in a row, or takes over 10 s. In its first delivery from
+//! SQS it gets a second chance, three minutes later in the generated queue. If no child can start, the function logs a warning,
+//! and starts the run without a trial.
+//!
+//! Once a batch has taken 2 s, the remaining events get no full trial. If a trial has failed, they get short trials. Otherwise
+//! those in their first delivery from SQS start without a trial. All other events wait for the next delivery, which skips the
+//! events that are marked below `tried-events/` in the bucket.
+//!
+//! A trial stops at the first function, timer or wait for another run, or at the next empty fan-out after half a second. We
+//! assume that the platform ends only the child when it runs out of memory, as Linux does by default.
 
 use std::{
     env,

@@ -2,7 +2,8 @@
 //! keys of a run begin with its incarnation, and its start time is chosen so that they fall on the same shard. So does the
 //! id of the run that continues it after a move or a redrive.
 //!
-//! That choice is part of the stored format.
+//! That choice is part of the stored format. The start time is found by going back one millisecond at a time. With N shards, the
+//! recorded start is on average N² ms too early.
 
 mod catalog;
 mod limiter;
@@ -92,7 +93,10 @@ impl Table for Sharded<table::Table> {
         _: &[Invocation],
     ) -> Result<Option<Bytes>, StoreError> {
         Err(StoreError::Denied(
-            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum".to_owned(),
+            "a transaction needs its runs in one PostgreSQL database, without shards or a quorum: \
+             use `start` instead of `start_in`, and idempotency keys instead of `transaction`; \
+             in tests, mock the function that has `transaction`"
+                .to_owned(),
         ))
     }
 

@@ -1,5 +1,5 @@
 //! The hosts of a URL, one by one. The driver would try them in turn too, but waits for ever at one that accepts a connection and
-//! then hangs.
+//! then hangs. Of several hosts, one that does not respond within 5 s is skipped.
 
 use tokio_postgres::{Config, config::Host};
 

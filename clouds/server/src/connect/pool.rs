@@ -2,6 +2,10 @@
 //! row would block all statements behind it.
 //!
 //! A statement runs to its end even if its caller has stopped waiting, so that its connection can be used again.
+//!
+//! The pool and the queue close a connection after 5 idle seconds, except for their last one. A frozen function cannot close its
+//! connections, so from PostgreSQL 14 on, the server closes them after 30 s. A function does not reuse a connection that has been
+//! idle for 15 s.
 
 use std::{
     sync::{Arc, Weak},

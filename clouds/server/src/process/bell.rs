@@ -6,8 +6,12 @@
 //!
 //! Rings pass a pooler, but nobody can listen through one. So the bell connects to a direct address, if the settings name one.
 //!
-//! A process rings after the commit of an event, an end, a reply or a chunk, unless its own workers or clients take the news.
-//! Each schema has a channel.
+//! A process rings after the commit of an event, an end, a reply or a chunk, unless its own workers or clients take the news. So
+//! the end of a run gets no ring if a client in the same process waits for that run. Each schema has a channel. Any role of the
+//! database can listen to the rings, which contain the names of functions and the ids of runs.
+//!
+//! Without a ring, a poll finds a call within 0.1 s, and a result within 0.4 s, or within a second with a quorum. Functions on
+//! the clouds, isolated calls and `start_in` never ring. With a quorum, nobody listens for replies or streams.
 //!
 //! A frozen listener keeps the server from dropping notifications. So its session ends after 30 s, and no process rings while
 //! over 1 % of the server's queue is full. On a Unix socket, PostgreSQL cannot end a session whose socket is full, so only the

@@ -70,6 +70,10 @@ impl Settings {
     /// Puts all clouds of the workflow on one server with this database, whatever the workflow declares. The
     /// address may have a password, or be `$DATABASE_URL` to read that variable. These workers have no settings file, so they
     /// refuse a database whose workers had one.
+    ///
+    /// For a server on another machine, `sslmode=disable` and `sslmode=prefer` are accepted only in a URL that comes from a
+    /// variable, or that has a password. The password is taken as a sign that the URL is kept secret, and so cannot be changed by
+    /// a pull request.
     pub fn database(address: impl Into<String>) -> Self {
         Settings::of(Source { file: None, database: Some(address.into()) })
     }
@@ -155,8 +159,9 @@ impl Settings {
         self.only.is_empty() || self.only.iter().any(|name| name == function)
     }
 
-    /// How many events run at once, at most. The default is `concurrency` of the `jointlambda.toml`, or else 64. If a
-    /// process starts workers for several workflows on one database, together they keep to the largest of their numbers.
+    /// How many events run at once, at most. The default is `concurrency` of the `jointlambda.toml`, or else 64. If a process
+    /// starts workers for several workflows on one database, together they keep to the largest of their numbers. The workflows
+    /// share that limit fairly.
     #[must_use]
     pub fn concurrency(self, events: usize) -> Self {
         Settings { concurrency: Some(events), ..self }
