@@ -36,10 +36,14 @@
 //! Each run without a fault also checks the `pure` functions. It calls them twice more with the same
 //! arguments, and panics with the names of those that return different results. If a function draws random
 //! numbers or reads a clock on purpose, name it in [`Conditions::differs`].
+//!
 //! # Mocks and effects
 //! [`Conditions::mock`] replaces a function with a closure, and [`Conditions::init`] the value of an `#[init]`.
 //! [`calls`](calls()) lists the calls that a run made, and [`Conditions::same_calls`] compares them with those of the
 //! direct call. [`replies`] and [`streamed`] return what the run's senders and followers have got.
+//!
+//! # Children
+//! A test also runs the children and detached runs of its workflow. Mocks, [`calls`](calls()) and faults apply to those runs too.
 //!
 //! # Functions with I/O
 //! Time is skipped whenever every task waits, so by default tokio's sockets panic with "IO is disabled". Turn them on
@@ -120,7 +124,10 @@ where
 ///
 /// A loop around a long wait repeats the same operations and calls. Their faults are tried in one such iteration.
 /// A long test prints its progress. [`Conditions::all_cores`] and [`Conditions::sample`] make it shorter.
-/// With the variable `JOINTLAMBDA_FAULTS=20`, no test tries more than 20 faults.
+/// Without `sample`, a test tries at most 10,000 faults.
+///
+/// With the environment variable `JOINTLAMBDA_FAULTS=20`, no test tries more than 20 faults. The variable also limits
+/// `every_cancel` and `every_release`. Its default is `all`.
 ///
 /// When `check` runs, all user functions have ended, late copies too. So `check` can also inspect what they
 /// did outside, such as how often a card was charged.
@@ -146,6 +153,9 @@ pub fn upgrade<W: Workflow>(file: impl AsRef<Path>) -> Result<W::Output, RunErro
 /// The conditions of a test: how its clouds behave, and the answers that the workflow gets.
 ///
 /// By default, nothing takes time, each event is delivered once and in order, and no answer arrives.
+///
+/// Each method adds one condition, and [`run`](Self::run) or [`every_fault`](Self::every_fault) then makes the runs. The
+/// workflow's input must be `Clone`, and several parameters are passed as a tuple.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
     has_latencies: bool,
@@ -185,7 +195,7 @@ impl Conditions {
         Conditions { has_latencies: true, ..self }
     }
 
-    /// Delivers this many of a hundred events twice.
+    /// Delivers this percentage of the invocations twice.
     #[must_use]
     pub fn duplicates(self, percent: u8) -> Self {
         Conditions { duplicate_percent: percent, ..self }
@@ -219,6 +229,8 @@ impl Conditions {
 
     /// Lets functions use sockets and other asynchronous I/O, as reqwest does. Their own timers then take real time,
     /// and the clock of the workflow is paused while they run.
+    ///
+    /// Without this, a function that uses tokio's sockets panics with "IO is disabled".
     #[must_use]
     pub fn real_io(self) -> Self {
         Conditions { has_real_io: true, ..self }
@@ -262,6 +274,9 @@ impl Conditions {
     /// Allows a `pure` function to return different results, for example because it draws random numbers. With
     /// [`same_calls`](Self::same_calls), also allows any function to get different arguments, such as the time.
     /// `function` is its name.
+    ///
+    /// Without this, a test repeats each call of a `pure` function twice with the same arguments, and fails if the two results
+    /// differ. A run with a fault skips that check.
     #[must_use]
     pub fn differs(mut self, function: &str) -> Self {
         self.differing.push(function.to_owned());
@@ -292,8 +307,9 @@ impl Conditions {
         Conditions { answers: self.answers.and_by(give), ..self }
     }
 
-    /// Runs the workflow function itself, as ordinary Rust. Time is skipped, and tickets are answered. After an `Err` or a
-    /// panic, its cleanup runs too.
+    /// Makes only the direct call: runs the workflow function itself, as ordinary Rust.
+    ///
+    /// Time is still skipped, and your mocks and signals still apply. After an `Err` or a panic, the workflow's cleanup runs too.
     pub fn plain<W: Workflow>(&self, input: W::Input) -> W::Output {
         trial::direct::<W>(self, input)
     }

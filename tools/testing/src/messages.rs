@@ -55,7 +55,7 @@ struct Message {
 }
 
 impl Conditions {
-    /// Gives the run this key in the place of `test`, so that its children can send it messages.
+    /// Sets the run key, for example so that the run's children can send it messages. The default is `test`.
     #[must_use]
     pub fn key(self, key: impl Into<String>) -> Self {
         Conditions { key: Some(key.into()), ..self }

@@ -82,6 +82,8 @@ impl Conditions {
     /// Like the function, it may run several times for one call. [`call`](jointlambda_runtime::current::call) works in
     /// it. Each argument that it borrows is a copy, which is never freed. For a closure that counts, use
     /// [`mock_mut`](Self::mock_mut).
+    ///
+    /// It is no error if the workflow never calls the function, so the tests of several workflows can share one set of mocks.
     #[must_use]
     pub fn mock<F, A>(mut self, _function: F, mock: impl Mock<A, F::Output>) -> Self
     where
@@ -158,7 +160,9 @@ impl Conditions {
         self
     }
 
-    /// Makes [`state`](jointlambda_runtime::state::state) return this value. The `#[init]` of its type does not run.
+    /// Replaces a shared value, such as an HTTP client: [`state`](jointlambda_runtime::state::state) returns this value.
+    ///
+    /// The `#[init]` function of its type does not run. This also replaces a value that your `main` passes to `provide`.
     #[must_use]
     pub fn init<T: Send + Sync + 'static>(mut self, value: T) -> Self {
         self.mocks.states.insert(TypeId::of::<T>(), Box::leak(Box::new(value)));

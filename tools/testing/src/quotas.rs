@@ -23,7 +23,7 @@ impl Conditions {
         self.with_quota(cloud, |quotas| quotas.executions_at_once(executions))
     }
 
-    /// Lets a cloud accept this many invocations a second. It throttles the others.
+    /// Lets a cloud accept this many invocations a second. It throttles the others. A burst of one second's requests passes.
     ///
     /// # Panics
     /// If the quota is 0.
@@ -32,7 +32,8 @@ impl Conditions {
         self.with_quota(cloud, |quotas| quotas.invocations_per_second(invocations))
     }
 
-    /// Lets the table of a cloud accept this many writes a second. It throttles the others.
+    /// Lets the table of a cloud accept this many writes a second. It throttles the others. A burst of one second's requests
+    /// passes.
     ///
     /// # Panics
     /// If the quota is 0.
@@ -43,6 +44,8 @@ impl Conditions {
 
     /// Ends each execution that needs more memory than is deployed for its function, as a platform does. Sweeps count, too.
     /// [`Memory::estimated`] is the usual choice, and [`peak_memory`] returns the figures.
+    ///
+    /// With this, the platform also ends an execution at the timeout that is deployed for its function.
     #[must_use]
     pub fn memory(mut self, memory: Memory) -> Self {
         self.quotas.memory = Some(memory);
