@@ -2,8 +2,18 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
-/// A plan: the functions and fan-ins that get another cloud or memory size in a deployment than the workflow
-/// declares.
+/// A plan, which gives functions and fan-ins another cloud or memory size than the code declares.
+///
+/// The CLI's command `plan --apply` writes the plan into the settings. See `docs/write/short-calls.md#plan-placement-and-cost`.
+/// Changing a cloud or a size here makes a new version.
+///
+/// ```toml
+/// [placement.functions]
+/// score = "ALIYUN"
+///
+/// [placement.memory]
+/// score = 2048
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(
     feature = "serde",
@@ -11,13 +21,16 @@ use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
     serde(default, deny_unknown_fields)
 )]
 pub struct Placement {
-    /// Clouds of functions, by the functions' names.
+    /// The cloud of each function, by the function's name. The function's option `on` must allow that cloud.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub functions: BTreeMap<String, String>,
-    /// Clouds of the rows of fan-ins, by the fan-ins' names.
+    /// The cloud that collects the results of each fan-in, by the name that `plan` shows for the fan-in.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub fan_ins: BTreeMap<String, String>,
-    /// Memory of functions in MB, by the functions' names.
+    /// The memory of each function in MB, by the function's name. A size here overrides the option `memory` in your code.
+    ///
+    /// The CLI's command `graph` and the web UI ignore these sizes. They show the size in your code, and estimate costs with that
+    /// size.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "BTreeMap::is_empty"))]
     pub memory: BTreeMap<String, u32>,
     /// The timeouts and retries of functions, by the NAME of `[functions.NAME]` in the settings. [`Called::meant_by`] says which

@@ -1,4 +1,28 @@
-//! The credentials that a release looks up once, and gives to each process that it starts.
+//! The settings hold no credentials. But they can name the account and the profile, so that no command depends on your shell:
+//!
+//! ```toml
+//! [clouds.AWS]
+//! account = "111122223333"   # `deploy` and `destroy` refuse the credentials of any other account
+//! profile = "production"     # a profile of `aws`, or of `aliyun` for a cloud on Alibaba Cloud
+//! ```
+//!
+//! `cargo jointlambda` and the CLI use the first of these sources:
+//!
+//! 1. **Keys in the environment,** as in CI. On AWS, these are `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY` and
+//!    `AWS_SESSION_TOKEN`. On Alibaba Cloud, they are `ALIBABA_CLOUD_ACCESS_KEY_ID`, `ALIBABA_CLOUD_ACCESS_KEY_SECRET` and
+//!    `ALIBABA_CLOUD_SECURITY_TOKEN`, or Terraform's `ALICLOUD_…`.
+//! 2. **The option `profile`.** On AWS, the option is ignored on a machine without any profiles. On Alibaba Cloud, the profile
+//!    must have the mode `AK`, `StsToken`, `RamRoleArn`, `ChainableRamRoleArn`, `External`, `OAuth` or `CloudSSO`.
+//! 3. **The machine's own choice.** On AWS, this is `AWS_PROFILE`, or another source that
+//!    `docs/run/aws.md#give-the-cli-credentials` lists. On Alibaba Cloud, it is `ALIBABA_CLOUD_PROFILE`, or else the current
+//!    profile.
+//!
+//! If a machine has both such keys and the named profile, `deploy` needs `account`, by which it checks the keys. Services and
+//! workers ignore `profile`, and read keys for Alibaba Cloud only from `ALIBABA_CLOUD_…`.
+//!
+//! A source may prompt you if the command runs in a terminal. A release looks the credentials up once, and gives them to each
+//! process that it starts. So Terraform gets the resulting keys and the profile's endpoints, but no profile. Temporary keys are
+//! renewed during a release. If that fails, `deploy` stops while it can still save Terraform's state.
 
 use std::{
     collections::BTreeMap,

@@ -243,7 +243,8 @@ fn name_in(
     let url = url.ok_or_else(|| Mistake::new(format!("{} is not a PostgreSQL URL", place()), FORM))?;
     if url.has_password {
         let hint = format!(
-            "remove it; it comes from PGPASSWORD, PGPASSFILE, or the whole URL in {for_secrets}; or write '${usual}' to read the URL from {usual}"
+            "remove it; it comes from PGPASSWORD, PGPASSFILE, or the whole URL in {for_secrets}; or write '${usual}' to read the URL from {usual}; \
+             the settings are meant to be committed, so they must hold no secret"
         );
         return Err(Mistake::new(format!("{} has a password", place()), hint));
     }

@@ -8,9 +8,9 @@ use crate::{FILE, File, Mistake};
 /// The longest name of a section, in bytes. It becomes a part of names on the clouds.
 const LONGEST_NAME: usize = 32;
 
-/// A section, whose keys fit together.
+/// One section `[events.NAME]`, whose options have been checked.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
-#[serde(try_from = "Written")]
+#[serde(try_from = "EventOptions")]
 pub struct EventSection {
     /// The workflow that the events start. A program with one workflow can leave it out.
     pub workflow: Option<String>,
@@ -44,25 +44,61 @@ pub enum EventSource {
     Pattern(Map<String, Value>),
 }
 
+/// Each such section names one source of events: a `bucket`, a `queue` or a `pattern`. See `docs/run/events.md`.
+///
+/// You choose the `NAME`. It has up to 32 lower-case letters, digits, `-` and `_`, with a letter first.
+///
+/// ```toml
+/// [events.photos]
+/// bucket = "photos"
+/// prefix = "in/"
+/// ```
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct EventOptions {
+    /// The name of the workflow that the events start. You need this option only if the binary has several workflows.
     workflow: Option<String>,
+    /// The name of a bucket on S3 or OSS, in the home's region. Each upload to it starts a run.
     bucket: Option<String>,
+    /// With `bucket`: only the uploads whose names begin with this text start runs. By default, all uploads do.
+    ///
+    /// The prefix must not contain `*`, `?` or `$`. On OSS, it must not begin with `/`.
     prefix: Option<String>,
+    /// The ARN of a standard queue of SQS, as in `"arn:aws:sqs:REGION:ACCOUNT:NAME"`. Each message starts a run.
+    ///
+    /// Only one section can read a queue.
     queue: Option<String>,
+    /// An event pattern in JSON, such as `'{"source": ["shop"]}'`. Each matching event on EventBridge's default bus starts a run.
     pattern: Option<String>,
+    /// Whether the workflows of your binary may cause the events of this section. The default is `false`, which prevents loops.
+    ///
+    /// With `false`, the generated roles, `key-policy.json` and `role-policy.json` deny writing below the prefix, sending to the
+    /// queue, and putting an event with the `source` and `detail-type` of the pattern on the default bus. The policy copies each
+    /// of these two fields only if it is a list of plain strings. If it can copy neither, it denies every event on the default
+    /// bus.
+    ///
+    /// `true` also allows a `pattern` that may match uploads to S3, including CloudTrail's reports of them.
     #[serde(default)]
     feeds_itself: bool,
+    /// With `bucket`: whether functions outside the home's region may read the uploads. The default is `false`.
+    ///
+    /// With `false`, the CLI's command `doctor` has the other clouds try to read an upload. That proves a denial only for an
+    /// object that exists, so `doctor` must be allowed to list the bucket, and must find an upload there.
+    ///
+    /// When you stop sharing the uploads, a run that reads one outside its home would fail. So `deploy` refuses that release
+    /// while a run of a version with functions elsewhere is open or can be redriven, and `build` refuses it while such a version
+    /// exists. If you always have open runs, release with `shared = true` until no run reads an upload outside the home. Then
+    /// remove the line, and pass `--force` once. The access key for the other cloud loses the permission at once. An earlier
+    /// version keeps its roles until it is pruned, and the plan names that version.
     #[serde(default)]
     shared: bool,
 }
 
-impl TryFrom<Written> for EventSection {
+impl TryFrom<EventOptions> for EventSection {
     type Error = String;
 
     fn try_from(
-        Written { workflow, bucket, prefix, queue, pattern, feeds_itself, shared }: Written,
+        EventOptions { workflow, bucket, prefix, queue, pattern, feeds_itself, shared }: EventOptions,
     ) -> Result<Self, String> {
         if shared && bucket.is_none() {
             return Err(

@@ -15,32 +15,56 @@ use crate::{
 /// The name of the cloud that a moved table is read with; the workflow has no such cloud.
 const NAME: &str = "moved_from";
 
-/// The table with the run rows of a deployment. Within it, a key names one run.
+/// An entry names a home table, which is the table in which a deployment records its run keys.
+///
+/// After you move to another table, an entry for the old table lets jointlambda still find the earlier runs. `deploy` prints the
+/// entry, and `build` adds it. See `docs/run/move.md`.
+///
+/// An entry needs `provider`, `region` and `table`. In the entry of a quorum, `generation` and `lost` describe the whole quorum,
+/// `with` describes the second store and the spare, and the other options describe the first store:
+///
+/// ```toml
+/// [[moved_from]]
+/// generation = 1
+/// lost = "A"
+/// name = "A"
+/// provider = "server"
+/// region = "a"        # as in Cloud::server("a")
+/// table = "orders"    # the name of the database
+/// endpoint = "$A_URL"
+/// with = [
+///     { name = "B", provider = "server", region = "b", table = "orders", endpoint = "$B_URL" },
+///     { name = "SPARE", provider = "server", region = "spare", table = "quorum", endpoint = "$SPARE_URL" },
+/// ]
+/// ```
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HomeTable {
-    /// Its provider.
+    /// The provider of the table: `"aws"`, `"aliyun"`, or `"server"` for PostgreSQL.
     pub provider: Provider,
-    /// Its region.
+    /// The region of the table. For `Cloud::server("home")`, this is `"home"`.
     pub region: String,
-    /// Its account, if the settings name one.
+    /// The `account` of the table's cloud, if its settings had one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
-    /// Its name.
+    /// The name of the table. On PostgreSQL, this is the name of the database.
     pub table: String,
-    /// The address of its service, if it is not the provider's own.
+    /// The URL of the table's service, if it is not the provider's usual URL.
+    ///
+    /// A database needs this option. Write its URL, or a variable such as `"$OLD_DATABASE_URL"`. A variable that holds the
+    /// current database is refused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
-    /// In a quorum: the name of the store.
+    /// Only for a quorum: the name that this store had in `stores`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// If it is the first store of a quorum: the generation.
+    /// Only for a quorum: its `generation`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u32>,
-    /// The name of a store of that quorum that is gone for good.
+    /// Only for a quorum: the `name` of a store that is permanently lost, and gets no more requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
-    /// The second store and the spare of that quorum.
+    /// Only for a quorum: its second store and its spare, in this order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with: Vec<HomeTable>,
 }

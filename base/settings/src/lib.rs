@@ -4,6 +4,9 @@
 //! Everything reads settings through this crate, so each mistake has one message. The [`description`] that a
 //! program gives to the tool is also written and read as one type.
 
+// `docs/reference/settings.md` is generated from the doc comments of `File`, of its sections, and of some modules. So those
+// comments are for users who write the file, and remarks for maintainers go into plain comments.
+
 pub mod agent;
 pub mod bucket_name;
 pub mod credentials;
@@ -12,6 +15,7 @@ pub mod deploy;
 pub mod description;
 #[doc(hidden)]
 pub mod dev;
+pub mod environment;
 mod events;
 mod home_table;
 mod one_database;
@@ -79,102 +83,169 @@ pub struct Declared<'d> {
     pub region: &'d str,
 }
 
-/// The content of the file.
+/// The settings file, `jointlambda.toml`, says where a workflow is deployed.
+///
+/// The file holds no secrets, so commit it with your package. `new` and `init` write the names of the tables and buckets into it.
+/// On this page, `new`, `init`, `build`, `deploy`, `destroy`, `dev` and `verify` are commands of `cargo jointlambda`.
+///
+/// This example keeps each run for 30 days after its end. It also names the PostgreSQL database of the cloud that the workflow
+/// declares as `const SERVER: Cloud`:
+///
+/// ```toml
+/// retention = "30d"
+///
+/// [clouds.SERVER]
+/// database = "$DATABASE_URL"
+/// ```
+///
+/// After you change the file, deploy again. Most changes are released in place. If a change makes a new version of the workflow,
+/// the option's entry says so, and `docs/run/versions.md` explains what happens to open runs.
+///
+/// The file has the following options and sections. Write these options at the top of the file, before the first section.
+///
+/// # How programs find the file
+///
+/// - **`cargo jointlambda` and the CLI** read `jointlambda.toml` in the package. You can run both programs in any folder of the
+///   package. `--settings` names another file, for example if the package has the binaries of several workflows.
+/// - **With `--stage STAGE`,** both programs read `jointlambda.STAGE.toml`. Each stage has its own file, except a preview.
+/// - **On embedded clouds,** the CLI takes only `deadline`, `retention`, `deltas` and `[functions]` from the file.
+/// - **A worker binary** reads `jointlambda.toml` in the current folder, or the file that `--settings` names.
+/// - **Your own code** passes the file's text to `jointlambda::client`. See `docs/run/service.md#the-client`.
+///
+/// Like a lock file or an input, the file may be in UTF-8, or in UTF-16 with a byte order mark. A command that changes the file
+/// saves it as UTF-8.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct File {
-    /// The section of each cloud.
+    /// Where the cloud `NAME` is deployed.
     #[serde(default)]
     pub clouds: Sections,
-    /// The stores that hold the rows and objects of all clouds together.
+    /// Keeps all run state in three stores, so that runs survive the loss of one store.
     #[serde(default)]
     pub quorum: Option<quorum::QuorumSection>,
-    /// Its spare, if that is no cloud.
+    /// The third store of the quorum, if that store is not a cloud of the workflow.
     #[serde(default)]
     pub stores: BTreeMap<String, quorum::StoreSection>,
-    /// Where runs store their rows and objects.
+    /// Where runs keep their run state, if the workflow has several clouds: `"placed"`, which is the default, or `"home"`.
+    ///
+    /// With `"placed"`, each function stores its results on its own cloud, which you choose with `#[function(on = …)]`. The
+    /// results of parallel branches are collected on the cloud where most of those branches end.
+    ///
+    /// With `"home"`, the home stores all run state, also that of child runs, and the other clouds only compute. If a function
+    /// cannot write to the home, it stores the text of that error in its own cloud's table. That text contains none of the run's
+    /// data. You cannot combine `"home"` with `[quorum]`. See `docs/run/failover.md`.
+    ///
+    /// Changing this option makes a new version, unless the workflow already keeps all its run state on the home.
     #[serde(default)]
     pub state: StateAt,
-    /// Tables that held the run rows of earlier deployments.
+    /// A table that holds the runs from before you moved to another table.
     #[serde(default)]
     pub moved_from: Vec<HomeTable>,
-    /// Functions and fan-ins that get another cloud or memory size than the workflow declares.
+    /// Overrides the clouds and the memory sizes that the code declares.
     #[serde(default)]
     pub placement: Placement,
-    /// Timeouts and retries, by the names of functions.
+    /// Overrides the timeout and the retries of the function `NAME`.
     #[serde(default)]
     pub functions: BTreeMap<String, PolicySection>,
-    /// How long after its start an open run fails. By default the workflow's attribute or its waits decide.
+    /// A run fails if it has not ended within this time after its start, such as `"7d"`.
+    ///
+    /// This option overrides `#[workflow(deadline = …)]`. Without either, the deadline follows from the workflow's waits. See
+    /// `docs/write/timers.md#deadlines`.
     #[serde(default)]
     pub deadline: Option<Span>,
-    /// How long the data of a run is kept after its end; 8 days by default.
+    /// The minimum time for which a run is kept after its end, such as `"30d"`. The default is 8 days.
+    ///
+    /// This covers the run key, the run's result and the results of its calls. See `docs/run/inspect.md#retention`.
     #[serde(default)]
     pub retention: Option<Span>,
-    /// Whether the process of a function goes on with the next call, if both functions allow it. The default
-    /// is yes.
+    /// Whether a process that has finished one call may run the next call itself. The default is `true`.
+    ///
+    /// With `false`, each call needs its own invocation. See `docs/write/short-calls.md#fusion`.
     #[serde(default)]
     pub fusion: Option<bool>,
-    /// Whether a step stores only what it has changed in a large value. The default is yes.
+    /// Whether a step stores only the changed parts of a large value. The default is `true`.
+    ///
+    /// With `false`, each large value gets an object of its own, and is stored in full after each change. See
+    /// `docs/write/data.md#large-values`.
     #[serde(default)]
     pub deltas: Option<bool>,
-    /// How many events a process of workers runs at once, unless its flags or its code say so.
+    /// How many calls one worker runs at once, such as `512`. The default is 64.
+    ///
+    /// The worker's flag `--concurrency`, or `Settings::concurrency` in your code, overrides this option. On Linux, a worker logs
+    /// one line if it stays at this limit for 3 seconds while it uses less than half of its processors. The worker does not count
+    /// other processes, such as Python, so look at the load of the whole machine before you raise the limit.
     #[serde(default)]
     pub concurrency: Option<std::num::NonZeroUsize>,
-    /// How the runs of definitions without workers move.
+    /// How open runs migrate to a new version: `"automatic"`, which is the default, or `"manual"`.
+    ///
+    /// With `"automatic"`, `deploy` and `dev` migrate the runs during a release, and new workers do so once all old workers are
+    /// gone. With `"manual"`, runs migrate only when you run the CLI's command `upgrade`.
     #[serde(default)]
     pub upgrade: Upgrade,
-    /// Traces and logs.
+    /// Where traces go, and the format of logs.
     #[serde(default)]
     pub telemetry: Telemetry,
-    /// The container image that `cargo jointlambda build` describes.
+    /// The base of the workflow's container image.
     #[serde(default)]
     pub image: Image,
-    /// The sources of the events that start runs. Only `cargo jointlambda build` uses them.
+    /// A source of events that start runs, such as the uploads to a bucket.
     #[serde(default)]
     pub events: BTreeMap<String, EventSection>,
-    /// What the functions are compiled for.
+    /// What the functions are compiled for, and which files are shipped with them.
     #[serde(default)]
     pub build: deploy::BuildSection,
-    /// Set if `cargo jointlambda deploy` manages the deployment.
+    /// The state bucket, the secrets and the Terraform variables of `deploy`.
     #[serde(default)]
     pub deploy: Option<deploy::DeploySection>,
-    /// Settings of single workflows, by their names. [`for_workflow`] applies them.
+    /// Options for only the workflow `NAME`, in a binary with several workflows.
+    // `for_workflow` applies them.
     #[serde(default)]
     pub workflows: BTreeMap<String, WorkflowSection>,
-    /// In the file of a [`stage`]: the options of the package's settings that the stage does not inherit.
+    /// In the file of a stage: the options or sections of `jointlambda.toml` that the stage does not inherit, such as
+    /// `["deadline"]`. See "What a stage inherits".
     #[serde(default)]
     pub without: Vec<String>,
 }
 
-/// The container image of functions with `image` or `python`, and of workers.
+/// Functions with the option `image` or `python` are deployed as a container image, and `build` also writes a Dockerfile for
+/// workers. See `docs/write/python.md#container-images`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Image {
-    /// The image that it is built from, instead of Debian's or Python's.
+    /// The base image, such as `"python:3.13-slim"`. The default is Debian, with Python if your package has Python files.
+    ///
+    /// A comment at the top of the generated Dockerfile says which version of glibc your binary needs.
     pub base: Option<String>,
 }
 
-/// How the runs of definitions without workers move to the current one.
+/// How open runs migrate to a new version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Upgrade {
-    /// Workers move each run when it is due.
+    /// Releases and new workers migrate them.
     #[default]
     Automatic,
     /// Only the command `upgrade` does.
     Manual,
 }
 
-/// Where traces go, and how functions write logs.
+/// The options for traces and logs. See `docs/run/monitoring.md`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Telemetry {
-    /// The address of an OpenTelemetry collector. The sweeper sends each ended run there. If the collector
-    /// needs a key, the key is in the environment.
+    /// The URL of an OpenTelemetry collector, such as `"https://collector.example.com"`. By default there is none.
+    ///
+    /// The sweeper sends the collector the trace of each run that has ended. This needs the Cargo feature `telemetry`. The URL
+    /// must use `https://`, unless it names the local machine. If the collector needs an API key, put the key into the
+    /// environment variable `OTEL_EXPORTER_OTLP_HEADERS`.
     pub sweeper: Option<String>,
-    /// What that collector gets of an error: its text, unless it is `kind`. A text may have something of a value in it.
+    /// What those traces say about an error: `"text"`, which is the default, or `"kind"`.
+    ///
+    /// `"kind"` leaves error messages out, because a message may contain your data.
     pub errors: ErrorTexts,
-    /// How functions write lines of logs: as text, unless it is `json`. Then each line names its run and its call.
+    /// The format in which functions and workers log: `"text"`, which is the default, or `"json"`.
+    ///
+    /// With `"json"`, each line is a JSON object that names its run and its call.
     pub logs: LogFormat,
 }
 
@@ -242,79 +313,168 @@ impl From<Span> for String {
 /// The sections of clouds, by the clouds' names.
 pub type Sections = BTreeMap<String, Section>;
 
-/// The section of a cloud.
+/// Each `const NAME: Cloud` of the workflow has one such section, which says where the cloud keeps its run state.
+///
+/// A cloud on AWS or Alibaba Cloud needs `table` and `bucket`, and a cloud on PostgreSQL needs `database`. A cloud that shares
+/// the place of another cloud needs only `same_as`. All other options are optional.
+///
+/// ```toml
+/// [clouds.AWS]
+/// table = "orders"
+/// bucket = "orders-4f1c09ab27"
+///
+/// [clouds.ALIYUN]
+/// same_as = "AWS"
+/// ```
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Section {
-    /// The provider. The workflow declares it, and the file may repeat it. A section with `stage` may name another one.
+    /// The provider: `"aws"`, `"aliyun"` or `"server"`. The default is the provider that the code declares.
+    ///
+    /// Only a stage may name another provider than the code does, which makes a new version. See "A stage in another place".
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
-    /// The region; as with the provider.
+    /// The region, such as `"ap-northeast-1"`. The default is the region that the code declares.
+    ///
+    /// Only a stage may name another region than the code does, which makes a new version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// The id of the account. A release refuses the credentials of any other.
+    /// The id of the account, in quotes, such as `"111122223333"`. `deploy` and `destroy` then refuse the credentials of any
+    /// other account.
+    ///
+    /// On AWS, the id has 12 digits. Adding the option there makes a new version, because the account also tells apart two
+    /// DynamoDB tables with the same name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<String>,
-    /// The profile of the provider's own CLI whose credentials commands use.
+    /// The profile of the provider's own tool, `aws` or `aliyun`, from which commands take their credentials, such as
+    /// `"production"`.
+    ///
+    /// Clouds of one provider cannot have different profiles. See "Credentials".
     #[serde(default, skip_serializing)]
     pub profile: Option<String>,
-    /// The table with its rows.
+    /// The name of the table with the run state, such as `"orders"`. On Alibaba Cloud, write `"INSTANCE/TABLE"`.
+    ///
+    /// Another table makes a new version, although the workflow's hash stays the same. See `docs/run/move.md`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub table: Option<String>,
-    /// The bucket with its objects.
+    /// The name of the bucket for values that are too large for the table.
+    ///
+    /// A release refuses another bucket for the same version, because open runs keep their large values in the old bucket.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bucket: Option<String>,
-    /// The bucket with the residents of the workflows whose home this cloud is. No other cloud can read it.
+    /// The name of the bucket for values that must stay on the home. No other cloud can read this bucket.
+    ///
+    /// `init` writes the option once a function has the option `home`. The bucket must differ from all other buckets in the file.
+    /// See `docs/run/security.md#keep-data-at-home`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resident_bucket: Option<String>,
-    /// The address of a PostgreSQL database, without a password, or a variable such as `$DATABASE_URL` that holds one. The database then holds the rows, objects
-    /// and events of the cloud. In this deployment the cloud is a server of your own, whatever its provider.
-    /// Several URLs are shards.
+    /// Puts this cloud on PostgreSQL and your workers, even if the code declares another provider.
+    ///
+    /// Write a URL without a password, such as `"postgres://jl@db.example.org/runs"`, or name an environment variable that holds
+    /// the whole URL, as in `"$DATABASE_URL"`. See `docs/run/postgres.md#the-url`. Beside `database`, the section may have only
+    /// `listen_database`, `stage`, `provider` and `region`.
+    ///
+    /// With a list of up to 16 URLs, the runs are spread over several databases, called shards. Workers refuse to start if the
+    /// number or the order of the shards has changed, or if an empty database has replaced a used shard.
+    ///
+    /// Adding the option to a deployed cloud makes a new version. Before you do that, or change the database's name or the number
+    /// of shards, read `docs/run/move.md`.
     #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,
-    /// The same database without a pooler in between. Processes use this address only for their notifications.
+    /// If `database` names a connection pooler: the direct URL of the same database, which is used only for PostgreSQL's
+    /// notifications.
+    ///
+    /// The option takes the same forms as `database`, with one URL for each shard. If a process cannot reach this URL, or its
+    /// variable is not set, the process logs a warning and polls. If the URL cannot be parsed, the process does not start.
+    /// Functions on AWS and Alibaba Cloud never use the URL. See `docs/run/postgres.md#pgbouncer`.
     #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
     pub listen_database: Option<String>,
-    /// The address of its services, if it is not the provider's own.
+    /// One URL that replaces the provider's usual URLs for functions, tables and buckets.
+    ///
+    /// This URL and the next three must use `https://`, unless they name the local machine.
+    ///
+    /// Amazon SQS has no option of its own. If functions, tables and buckets all have the same URL, jointlambda uses that URL for
+    /// SQS too, and otherwise the usual URL of SQS. To choose another URL, set the environment variable `AWS_ENDPOINT_URL_SQS`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub endpoint: Option<String>,
-    /// The address for functions only.
+    /// The URL of Lambda or Function Compute, which overrides `endpoint`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub function_endpoint: Option<String>,
-    /// The address for tables only.
+    /// The URL of DynamoDB or TableStore, which overrides `endpoint`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub table_endpoint: Option<String>,
-    /// The address for objects only.
+    /// The URL of S3 or OSS, which overrides `endpoint`. On OSS, this can also be a custom domain of the bucket.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub object_endpoint: Option<String>,
-    /// A word in the names of all functions, such as `dev`. It separates several deployments of a workflow.
+    /// The name of the stage, such as `"dev"`, which becomes part of the names of all functions. By default there is none.
+    ///
+    /// A stage is a separate copy of the deployment, which can share an account or a database with production. The name has up to
+    /// 12 lower-case letters, digits and `-`, and no `-q` before a digit. All clouds in the file must have the same `stage`. See
+    /// `docs/run/deploy.md#stages`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stage: Option<String>,
-    /// The alias that its functions are invoked by.
+    /// Only on AWS: the name of a Lambda alias, such as `"live"`. By default, functions are invoked without an alias.
+    ///
+    /// Terraform creates this alias for every function, and jointlambda invokes the functions through it. Provisioned concurrency
+    /// and weighted routing need an alias. A Lambda version number does not work, because each function has a different number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub qualifier: Option<String>,
-    /// The GPU card of its functions. Only `cargo jointlambda build` uses it.
+    /// Only on Alibaba Cloud: the card for functions with the option `gpu`. The default is `"fc.gpu.tesla.1"`. See
+    /// `docs/run/alibaba.md#use-a-gpu`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gpu_type: Option<String>,
-    /// Another cloud that this cloud is the same as, in this deployment. No other key may stand beside it.
+    /// Puts this cloud's functions and data on another cloud of the workflow, such as `"AWS"`. The section may then have no other
+    /// option.
+    ///
+    /// Adding or removing the option makes a new version. Suppose that `[clouds.ALIYUN]` has `same_as = "AWS"`:
+    ///
+    /// - The prices and the limits of `AWS`, such as the maximum size of an invocation, also apply to the functions of `ALIYUN`.
+    ///   Only the CLI's command `plan` ignores `same_as`.
+    /// - A call does not fail over between the two clouds, because they are the same place.
+    /// - The CLI's command `status` shows where each call really ran, so it shows `AWS` for the functions of `ALIYUN` too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub same_as: Option<String>,
-    /// The files and secrets of single functions, by their names. Only `cargo jointlambda build` uses them.
+    /// The layers, disk, file systems and secrets of one function on this cloud. The second `NAME` is the function's name.
     #[serde(default, skip_serializing)]
     pub functions: BTreeMap<String, FunctionSection>,
 }
 
-/// What a function has besides its binary: `[clouds.NAME.functions.FUNCTION]`.
+/// What one function gets on one cloud besides its binary, as in `[clouds.AWS.functions.recognise]`.
+///
+/// Each release gives its functions the layers, disk and mounts that the settings have at that moment. Earlier versions keep what
+/// they had. If two functions may share a process through fusion, the first function gets the layers and mounts of both, and the
+/// larger of their disks. `docs/write/python.md#large-models` has an example.
+///
+/// The limits below are from AWS's page "Lambda quotas", and from the pages `aws_lambda_function` and `alicloud_fcv3_function` of
+/// Terraform's providers.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct FunctionSection {
-    /// The ARNs of its layers.
+    /// A list with the ARNs of the function's layers, whose files appear in `/opt`.
+    ///
+    /// Lambda allows at most 5 layers, which must fit into 250 MB together with the binary. A layer can supply a program such as
+    /// ffmpeg, as a static binary in a folder on the `PATH`. A function with an image cannot have layers.
     pub layers: Vec<String>,
-    /// The size of its disk, in MB.
+    /// The size of `/tmp` in MB, such as `2048`. The default is 512.
+    ///
+    /// Lambda allows 512 to 10240 MB, and Function Compute either 512 or 10240 MB.
     pub disk: Option<u32>,
-    /// Network file systems, by the folders where they appear.
+    /// Network file systems, by the folders in which they appear, as in `{ "/mnt/models" = "ARN" }`.
+    ///
+    /// On Lambda, this is the ARN of one access point of EFS, at a folder in `/mnt`. On Function Compute, these are folders on
+    /// NAS, written as `HOST:/FOLDER`.
+    ///
+    /// A mount needs a VPC. On AWS, set the Terraform variables `subnet_ids` and `security_group_ids`, and add
+    /// `AWSLambdaVPCAccessExecutionRole` to `policy_arns`. If the file system has a policy, also grant
+    /// `elasticfilesystem:ClientMount` through `policy_arns`. On Alibaba Cloud, set `vpcs`.
+    ///
+    /// If you remove a function's last mount on Alibaba Cloud, the Terraform provider keeps the mount (see `nas_config` in the
+    /// provider's source). The mount stays until you deploy a new version of the workflow, or recreate the function with
+    /// `terraform apply -replace`.
     pub mounts: BTreeMap<String, String>,
-    /// The names of environment variables that only this function gets, and whose values stay out of the file.
+    /// The names of secret environment variables that only this function gets, such as `["STRIPE_KEY"]`.
+    ///
+    /// Their values stay out of the file. See `docs/run/security.md#give-a-secret-to-one-function`.
     pub secrets: Vec<String>,
 }
 
@@ -452,7 +612,8 @@ impl File {
         if let Some((cloud, key)) = keys.find(is_secret) {
             return Err(Mistake::new(
                 format!("`{key}` of `[clouds.{cloud}]` in {FILE} looks like a secret"),
-                "remove it; credentials come from each provider's own environment variables",
+                "remove it; credentials come from each provider's own environment variables, \
+                 because this file is meant to be committed",
             ));
         }
         let file: Self = toml::from_str(text).map_err(wrong)?;

@@ -1,4 +1,26 @@
-//! Where the clouds of a deployment really are: a stage may give a cloud another provider and region than the source does.
+//! A stage can put each cloud on another provider and in another region than the code declares.
+//!
+//! The code, the binaries, the lock files and the client's type stay the same.
+//!
+//! ```sh
+//! cargo jointlambda init --stage cn --cloud AWS=aliyun:cn-hongkong --cloud ALIYUN=aws:eu-central-1
+//! cargo jointlambda deploy --stage cn
+//! ```
+//!
+//! `init` writes `provider` and `region` into the stage's file, and names a state bucket at the stage's home. It refuses another
+//! place for a cloud whose table and bucket already have names in that file.
+//!
+//! The package needs a binary for each provider of the stage, and each function must fit the limits of its real provider. Two
+//! clouds can share a region only with `same_as`.
+//!
+//! For a cloud that has moved, the stage inherits the options of `jointlambda.toml` as follows:
+//!
+//! - `environment` and `secrets` of `[deploy.PROVIDER]` follow the cloud into the section of its new provider.
+//! - The other options of `[deploy.PROVIDER]` stay with their provider, unless they name a region that the stage has left.
+//! - `endpoint` and the `layers` of functions are not inherited.
+//! - `qualifier` and `gpu_type` are not inherited on another provider.
+//!
+//! `init` lists the options that do not follow a cloud, such as `url_authorization` or `policy_arns`.
 
 use jointlambda_providers::{Provider, Storage, nearest};
 

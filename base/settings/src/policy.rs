@@ -10,14 +10,47 @@ use crate::{FILE, File, Mistake, Placement, Span};
 /// The functions that a program's workflows call, by the names of the workflows.
 pub type FunctionsByWorkflow = BTreeMap<String, Vec<Called>>;
 
-/// The keys of one function.
+/// Such a section overrides the `timeout` and the options of `retry(…)` that the code gives a function.
+///
+/// A change makes no new version. The four options for retries need a function that has `retry(…)` in the code. See
+/// `docs/write/larger-projects.md#timeouts-and-retries`.
+///
+/// ```toml
+/// [functions.charge]
+/// timeout = "30s"
+/// attempts = 8
+/// ```
+///
+/// # Name a function
+///
+/// A section applies to the function in every workflow and child workflow, also when the CLI runs the functions in its own
+/// process. `NAME` can be the function's name in the workflow, the end of its Rust path in quotes, or its original name.
+///
+/// Suppose that `renewal` imports `billing::charge as charge_card`. If several sections set the same option, the section that is
+/// highest in this list wins:
+///
+/// 1. `[workflows.renewal.functions.charge_card]`
+/// 2. `[functions.charge_card]`
+/// 3. `[workflows.renewal.functions."billing::charge"]`
+/// 4. `[functions."billing::charge"]`
+/// 5. `[workflows.renewal.functions.charge]`
+/// 6. `[functions.charge]`
+///
+/// If your project has both `billing::charge` and `fees::charge`, write enough of the path to tell them apart.
+/// `[functions.charge]` then causes a warning, and applies to one function in each workflow: the only one of the two that the
+/// workflow imports, or else the one that has the name `charge` there.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PolicySection {
+    /// The time limit of the function, each time that it is started, such as `"30s"`.
     timeout: Option<Span>,
+    /// The maximum number of attempts, including the first one, such as `8`.
     attempts: Option<u32>,
+    /// The pause before the second attempt, such as `"200ms"`. Each later pause is twice as long.
     backoff: Option<Span>,
+    /// The maximum pause between two attempts, such as `"10s"`.
     longest: Option<Span>,
+    /// The time limit of one attempt, such as `"5s"`. It cannot be longer than the function's `timeout`.
     per_attempt: Option<Span>,
 }
 

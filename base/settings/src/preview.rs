@@ -1,7 +1,22 @@
-//! Previews: stages such as `pr-123`, which need no file.
+//! A stage named `pr-123`, `mr-123` or `preview-123` is a *preview*, and needs no file.
 //!
-//! Their settings follow from a committed file and from the stage's name alone, so every checkout finds the same deployment. Whatever
-//! changes those names leaves the deployed previews behind.
+//! Every checkout derives the same stores and state bucket for a preview, from `jointlambda.toml` and the stage's name. So if you
+//! change the names of the stores in that file, the deployed previews are left behind.
+//!
+//! A preview inherits what any stage does, including `environment`, and stays in production's account. But it gets none of
+//! production's policies, KMS keys, VPCs, reserved concurrency, alarm recipients or trace collector. It has no sources of events,
+//! and each release pauses its schedules. A preview that would use production's database is refused.
+//!
+//! To give previews such options, another account or a database, run `init --stage pr`, and commit its file before you deploy any
+//! preview. Each `pr-…` then follows that file instead of `jointlambda.toml`. The previews' own Terraform goes into
+//! `terraform.pr`.
+//!
+//! `init --stage pr-123` writes the settings of one preview, for example for a client in your service.
+//!
+//! After `destroy --stores`, OSS holds the names of a preview's buckets for up to eight hours. Until then, deploy a reopened pull
+//! request as `pr-123-2`.
+
+// Any change to how the names are derived leaves the deployed previews behind.
 
 use sha2::{Digest as _, Sha256};
 use toml::{Table, Value};

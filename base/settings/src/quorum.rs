@@ -15,25 +15,48 @@ const REGION: &str = "spare";
 /// The name of a TableStore instance has room for two digits.
 const GENERATIONS: u32 = 99;
 
-/// `[quorum]`.
+/// A quorum keeps all run state in three stores, so that runs survive the loss of one store. See `docs/run/quorum.md`.
+///
+/// A store is a cloud's table and bucket, or a PostgreSQL database. Adding a quorum, or changing its `stores` or its
+/// `generation`, makes a new version, although the workflow's hash stays the same.
+///
+/// ```toml
+/// [quorum]
+/// stores = ["AWS", "ALIYUN", "SPARE"]
+///
+/// [stores.SPARE]
+/// database = "postgres://jl_run@db.example.org/quorum"
+/// ```
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuorumSection {
-    /// The names of the first store, the second, and the spare.
+    /// The names of the three stores: two clouds of the workflow, and then the *spare*, which is a third cloud or a section
+    /// `[stores.NAME]`.
+    ///
+    /// Two stores may not be in the same region of one provider, or on the same database server.
+    ///
+    /// A quorum has its own tables and buckets. Their names end in `-q1`, and the name of its TableStore instance ends in `q1`,
+    /// where 1 is the generation. In PostgreSQL, a key prefix separates the quorum's rows from the others.
     pub stores: Vec<String>,
-    /// Another number gives the quorum three new stores. The default is 1.
+    /// A number from 1 to 99. The default is 1.
+    ///
+    /// Another number gives the quorum three new, empty stores. See `docs/run/move.md#replace-a-lost-store-of-a-quorum`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u32>,
-    /// A store that is gone for good. Nothing is asked of it.
+    /// The name of a store that is permanently lost, such as `"AWS"`. jointlambda sends that store no more requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<String>,
 }
 
-/// `[stores.NAME]`: a spare that is no cloud of the workflow.
+/// You need this section only if the spare of the quorum is not a cloud of the workflow. `NAME` is the last name in `stores`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StoreSection {
-    /// The URL of a PostgreSQL database without a password, or a variable that holds one.
+    /// The URL of a PostgreSQL database without a password, or an environment variable that holds the whole URL, as in
+    /// `"$SPARE_URL"`.
+    ///
+    /// The database cannot have shards. If the URL names a role that may create tables, you need not create jointlambda's tables
+    /// first.
     pub database: String,
 }
 

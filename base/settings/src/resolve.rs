@@ -110,7 +110,8 @@ fn check_stages(all: &[CloudSettings], place: &str) -> Result<(), Mistake> {
     };
     Err(Mistake::new(
         format!("`[clouds.{}]` and `[clouds.{}]` in {place} have different stages", one.name, other.name),
-        "write the same `stage` in both, and check that no other stage has their tables and buckets",
+        "write the same `stage` in both, and check that no other stage has their tables and buckets; \
+         otherwise two stages could share a table",
     ))
 }
 

@@ -1,7 +1,20 @@
-//! What the settings of a stage take over from the package's own settings, and what the two must not share.
+//! A stage inherits the options of `jointlambda.toml`, except those that name production.
 //!
-//! A service gives `jointlambda::client` the text of one file. So the file of a stage is complete: `init` copies the inherited
-//! options into it, and the other commands refuse the file while it says nothing about one of them.
+//! A client reads only one file, so the file of a stage must be complete. `init --stage NAME` copies the inherited options into
+//! that file, and the tool's other commands refuse the file while it says nothing about one of them. A stage does not inherit
+//! these options:
+//!
+//! - in `[clouds.NAME]`: `provider`, `region`, `account`, `profile`, `stage`, `table`, `bucket`, `resident_bucket`, `database`,
+//!   `listen_database`, `function_endpoint`, `table_endpoint`, `object_endpoint`, and the `mounts` of functions;
+//! - in `[deploy]`: `provider`, `region` and `bucket`;
+//! - in `[deploy.aws]` and `[deploy.aliyun]`: `public_urls`, `secret_arn`, `secret_arns`, `entry_secret_arns`, `secret_key_arn`,
+//!   `secret_key_arns`, and the values of `secrets`;
+//! - in `[quorum]`: `generation` and `lost`;
+//! - everything in `[events.NAME]`, `[stores.NAME]` and `[[moved_from]]`.
+//!
+//! To leave out more, name it in the stage's `without`, as in `without = ["deadline", "deploy.aws.environment"]`.
+//!
+//! The tool refuses a stage that shares its state bucket, or a cloud's table or bucket, with `jointlambda.toml`.
 
 use toml::{Table, Value};
 

@@ -264,7 +264,8 @@ fn a_password_is_no_setting_and_is_not_repeated() {
         assert_eq!(
             said,
             "`database` of `[clouds.HOME]` in jointlambda.toml has a password: remove it; it comes from PGPASSWORD, \
-             PGPASSFILE, or the whole URL in JOINTLAMBDA_DATABASE_HOME; or write '$DATABASE_URL' to read the URL from DATABASE_URL"
+             PGPASSFILE, or the whole URL in JOINTLAMBDA_DATABASE_HOME; or write '$DATABASE_URL' to read the URL from DATABASE_URL; \
+             the settings are meant to be committed, so they must hold no secret"
         );
     }
     assert!(!at("jl:hunter2@db").contains("hunter2"));

@@ -7,17 +7,19 @@ use toml::{Table, Value};
 
 use crate::{File, Mistake, Placement, PolicySection, Span, StateAt};
 
-/// `[workflows.NAME]`: settings of one workflow, in the place of those at the top of the file.
+/// In a binary with several workflows, this section overrides the rest of the file for the workflow `NAME`.
+///
+/// See `docs/write/larger-projects.md#several-workflows-in-one-binary`.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WorkflowSection {
-    /// How long after its start an open run fails.
+    /// Overrides the `deadline` at the top of the file.
     pub deadline: Option<Span>,
-    /// Where its functions and fan-ins are.
+    /// Replaces the whole section `[placement]`.
     pub placement: Option<Placement>,
-    /// Where its runs store their rows and objects.
+    /// Overrides the `state` at the top of the file.
     pub state: Option<StateAt>,
-    /// The timeouts and retries of its functions. Each key replaces the same key at the top of the file.
+    /// Overrides single options of `[functions.NAME]`. The second `NAME` is the function's name.
     #[serde(default)]
     pub functions: BTreeMap<String, PolicySection>,
 }
