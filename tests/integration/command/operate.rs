@@ -165,6 +165,7 @@ fn a_run_that_is_not_there_is_named() {
             "{unknown:?}"
         );
         assert_eq!(unknown.error().lines().count(), 2, "{unknown:?}");
+        assert!(!unknown.error().contains("--retention"), "{unknown:?}");
         let missing = run(WORD_COUNT, &[command, "--id", "k"]);
         assert!(missing.error().contains("--store <DIR>"), "{missing:?}");
     }

@@ -110,6 +110,7 @@ impl AppProgram {
                 UPGRADE => verb.clone().args_conflicts_with_subcommands(true).subcommand_negates_reqs(true),
                 name => Command::new(name)
                     .about(verb.get_about().cloned().unwrap_or_default())
+                    .long_about(verb.get_long_about().or(verb.get_about()).cloned().unwrap_or_default())
                     .subcommand_required(true),
             };
             let workflows = self

@@ -7,7 +7,7 @@ use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, builder::ValueParser}
 #[cfg(feature = "deployed")]
 use super::place::deployed::Deployed;
 use super::{exit::Trouble, place::At, plan::PlanArgs, spans::SpanArgs};
-use crate::{bulk, filter::FilterArgs, start_options::StartOptions};
+use crate::{bulk, filter::FilterArgs, help::Details as _, start_options::StartOptions};
 use jointlambda_graph::Format;
 use jointlambda_local::Profile;
 use jointlambda_providers::span::{self, text as text_of_span};
@@ -25,10 +25,16 @@ const FULL: &str = "full report";
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct RunArgs {
-    /// The input: JSON, a file with JSON (`@FILE`, or its path), or `-` for stdin
+    /// The input: JSON, a file with JSON (`@FILE`, or its path), or `-` for stdin.
+    ///
+    /// The JSON follows the rules of the HTTP API. The CLI also refuses an unknown field if the same object lacks a field, which
+    /// is then probably misspelt. The forms of the web UI refuse every unknown field.
     #[arg(long, value_name = "JSON|FILE|-", allow_hyphen_values = true)]
     pub(super) input: Option<String>,
-    /// Start the runs that an event would start: a file with the JSON that the cloud delivers, or `-` for stdin
+    /// Start the runs that an event would start: a file with the JSON that the cloud delivers, or `-` for stdin.
+    ///
+    /// Several events in the file run one after the other, each with the input and the run key that it would get on a cloud. With
+    /// `--store`, a later command recognises a repeated event. An event that crashes your code also crashes the CLI.
     #[arg(long = "event", id = "run-event", value_name = "FILE|-", conflicts_with_all = ["input", "id"])]
     pub(super) event: Option<String>,
     /// The run key (default: a new one). Repeating a run key does not start a second run
@@ -51,13 +57,13 @@ pub(super) struct RunArgs {
     /// Print one JSON object: the result, what ran when, usage and cost
     #[arg(long)]
     pub(super) json: bool,
-    /// Print the whole result, and the table of usage and cost
+    /// Print the whole result and, on embedded clouds, the table of usage and cost
     #[arg(long = "full", id = FULL, conflicts_with = "json")]
     pub(super) full: bool,
     /// Also write an HTML report of the run, as one self-contained file
     #[arg(long, value_name = "FILE")]
     pub(super) html: Option<PathBuf>,
-    /// Include the result and its pictures in the HTML report
+    /// Include the result in the HTML report, which draws each `data:image/…` string in it as a picture
     #[arg(long = "show-values", id = "run-show-values", requires = "html")]
     pub(super) show_values: bool,
     /// Only start the run, and print its key
@@ -119,7 +125,9 @@ impl Times {
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct StoredRun {
-    /// The run key, or the run's id
+    /// The run key, or the run's id.
+    ///
+    /// The key of a series stands for its newest run, unless an ordinary run has that key.
     #[arg(
         value_name = "KEY",
         required_unless_present = "id",
@@ -209,7 +217,7 @@ pub(super) struct ResumeArgs {
     /// Print one JSON object: the result, what ran when, usage and cost
     #[arg(long)]
     json: bool,
-    /// Print the whole result, and the table of usage and cost
+    /// Print the whole result and, on embedded clouds, the table of usage and cost
     #[arg(long = "full", id = FULL, conflicts_with = "json")]
     full: bool,
 }
@@ -236,7 +244,7 @@ pub(super) struct AgainArgs {
     /// Print one JSON object: the result, what ran when, usage and cost
     #[arg(long)]
     pub(super) json: bool,
-    /// Print the whole result, and the table of usage and cost
+    /// Print the whole result and, on embedded clouds, the table of usage and cost
     #[arg(long = "full", id = FULL, conflicts_with = "json")]
     pub(super) full: bool,
 }
@@ -270,7 +278,7 @@ pub(super) struct StatusArgs {
 /// `signal`.
 #[derive(Debug, Args)]
 pub(super) struct SignalArgs {
-    /// The ticket, as the workflow has sent it to somebody
+    /// The ticket, which is the callback token that the run has handed out
     #[arg(value_name = "TICKET")]
     pub(super) ticket: String,
     /// The signal's value: JSON, or `-` for stdin
@@ -317,6 +325,69 @@ fn format_parser() -> ValueParser {
     ValueParser::new(parser)
 }
 
+const RUN_DETAILS: &str = "\
+The command also prints a timeline, and the `info` log lines of the workflow's crate. On embedded clouds, it
+prints one line with the estimated cost too.
+
+On a terminal, a result whose JSON needs more than eight lines is shortened. If the result's type implements
+`Display`, and that text fits into eight lines, you see that text. Otherwise you see the start of the JSON. A
+pipe always gets the whole result.
+
+If the run is in memory, and an `#[init]` function has failed three times, the command stops with that error.
+A deployment keeps retrying until the run's deadline.
+
+With `main!(Workflow, Flags)`, you can add your own flags to this command. If one of yours is named `--full`,
+jointlambda's flag becomes `--full-report`. If one is named `--show-values`, `--detach`, `--event`, `--stage`,
+`--tag` or `--context`, jointlambda's flag gets the prefix `run-`, as in `--run-detach`. Any other collision
+of names is an error.";
+
+const STATUS_DETAILS: &str = "\
+For an `Err`, the command prints the name of the variant and the message, but no other field. For a cleanup
+run, it shows the aborted run. It prints up to 12 children of each run, and reads at most 200 descendants in
+total, as the web UI does.
+
+If the table of a cloud other than the home cannot be read, the command says so, and shows the rest
+of the run.";
+
+const RESULT_DETAILS: &str = "A value that no longer fits this version's type is printed as it is stored.";
+
+const LIST_DETAILS: &str = "\
+To list other runs than the open ones, add a filter, such as `--status failed` for runs that failed, or
+`--status err` for runs that returned an `Err`. A damaged run is named by its id, and needs `--all` if it has
+ended.
+
+If a cloud is down, the command lists the workflows whose home is elsewhere, names the others, and
+exits with 2.";
+
+const TRACE_DETAILS: &str = "\
+The timeline shows when and where each call ran. It has up to 12 children of each run, and at most 200
+descendants in total. An exported trace has all descendants.";
+
+const PURGE_DETAILS: &str = "\
+In a deployment, every cloud must be up. That holds even with `state = \"home\"`, because a run may have stored
+something elsewhere before you added that setting. With a quorum, all three stores must be up, except one that
+is marked as `lost`.
+
+In a `--store`, a run can be purged at once, unless another process has had the store open since before the
+run ended. The store's file is then rewritten, so that no deleted value stays in it. If the rewrite fails, so
+does this command, and each later process tries again.
+
+With a filter, the command purges the matching runs that have ended. All of them share one scan of DynamoDB.";
+
+const RESUME_DETAILS: &str = "\
+In a deployment, the command sends the run's open calls again. It prints the result and a timeline, as `run`
+does.";
+
+const REDRIVE_DETAILS: &str = "\
+You can also redrive a run that ended with an `Err` from one of its functions. In an open run, the command
+repeats a parallel branch that has failed.
+
+With a run key, the command waits for the run to end, and prints the result and a timeline, as `run` does.
+With a filter, it does not wait. Nor does it wait for a deployed run of a series, whose end may be months
+away. With `--database`, it waits for such a run too, because it runs the functions in its own process.";
+
+const DEFINITION_DETAILS: &str = "The version is the hash of the workflow's definition. The successor table says what can follow each call.";
+
 /// The command of a workflow. `augment` adds the program's own flags to `run`.
 pub(super) fn command(
     definition: &Definition,
@@ -327,17 +398,21 @@ pub(super) fn command(
     let run = named(run_command(definition, augment, &name)?);
     let status = StatusArgs::augment_args(Command::new("status"))
         .about("Print the status of a run and of each of its steps")
+        .details(STATUS_DETAILS)
         .after_help(format!("Example:\n  {name} status monday --store runs"));
     let result = ResultArgs::augment_args(Command::new("result"))
         .about("Print what a run returned")
+        .details(RESULT_DETAILS)
         .after_help(format!("Example:\n  {name} result monday --store runs"));
     let list = ListArgs::augment_args(Command::new("list"))
         .about("List the open runs, or all runs")
+        .details(LIST_DETAILS)
         .after_help(format!(
             "Examples:\n  {name} list --store runs\n  {name} list --store runs --status failed --since 2h\n  {name} list --store runs --all --json"
         ));
     let trace = TraceArgs::augment_args(Command::new("trace"))
         .about("Draw a timeline of a run's calls, or export the run as a trace")
+        .details(TRACE_DETAILS)
         .after_help(format!(
             "Examples:\n  {name} trace monday --store runs\n  {name} trace monday --store runs --html monday.html\n  {name} trace monday --store runs --otlp http://127.0.0.1:4318   # with the feature `telemetry`"
         ));
@@ -364,18 +439,19 @@ pub(super) fn command(
     let cancel = bulk::augment(cancel, &["key", "id"]);
     let purge = StoredRun::augment_args(Command::new("purge"))
         .about("Delete the data of a run that has ended, which frees its run key")
+        .details(PURGE_DETAILS)
         .arg(
             Arg::new("series")
                 .long("series")
                 .action(clap::ArgAction::SetTrue)
-                .help("KEY names a series: remove all its runs"),
+                .help("KEY names a series: remove all its runs. This cannot be combined with `--dry-run`"),
         )
         .arg(
             Arg::new("dry-run")
                 .long("dry-run")
                 .action(clap::ArgAction::SetTrue)
                 .conflicts_with("series")
-                .help("Say what would be removed, and change nothing"),
+                .help("Say which runs would be removed and which would be refused, and change nothing"),
         )
         .arg(
             Arg::new("json")
@@ -390,9 +466,11 @@ pub(super) fn command(
     let purge = bulk::augment(purge, &["key", "id", "series"]);
     let resume = named(ResumeArgs::augment_args(Command::new("resume")))
         .about("Continue a run whose process was stopped, and wait for its end")
+        .details(RESUME_DETAILS)
         .after_help(format!("Example:\n  {name} resume monday --store runs"));
     let redrive = named(AgainArgs::augment_args(Command::new("redrive")))
         .about("Retry a failed or cancelled run from where it stopped")
+        .details(REDRIVE_DETAILS)
         .after_help(format!("Examples:\n  {name} redrive monday --store runs\n  {name} redrive --error timeout --since 2h --store runs"));
     let redrive = bulk::augment(redrive, &["key", "id", "deadline", "retention"]);
     let graph = GraphArgs::augment_args(Command::new("graph"))
@@ -400,11 +478,13 @@ pub(super) fn command(
         .after_help(format!("Examples:\n  {name} graph\n  {name} graph --format svg -o workflow.svg"));
     let plan = PlanArgs::augment_args(Command::new("plan"))
         .about("Find the best cloud for each function, from the times of earlier runs")
+        .details(super::plan::DETAILS)
         .after_help(format!(
             "Examples:\n  {name} plan --store runs\n  {name} plan --input input.json --deadline 3s --quantile p95\n  {name} plan --store runs --what-if FUNCTION=CLOUD\n  {name} plan --store runs --budget 0.40/1000 --apply"
         ));
     let show = DefinitionArgs::augment_args(Command::new("definition"))
         .about("Print the version, clouds, functions and successor table of the workflow")
+        .details(DEFINITION_DETAILS)
         .after_help(format!("Examples:\n  {name} definition\n  {name} definition --json"));
     let about = if definition.doc.is_empty() {
         format!("The workflow `{}`", definition.name)
@@ -505,6 +585,7 @@ fn run_command(
     }
     let run = yielding(RunArgs::augment_args(own), augment)
         .about("Start a run, wait for its end, and print its result")
+        .details(RUN_DETAILS)
         .after_help(format!("Examples:\n  {}", examples.join("\n  ")));
 
     let needs_input = !has_flags && !definition.params.is_empty();

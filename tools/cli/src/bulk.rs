@@ -19,6 +19,7 @@ use crate::{
     figures,
     filter::{self, FilterArgs},
     interrupt, json,
+    operate::why_not_purged,
     place::{At, Use},
     print, repair,
     run::runtime,
@@ -39,7 +40,9 @@ struct BulkArgs {
     all: bool,
     #[command(flatten)]
     filter: FilterArgs,
-    /// Do not ask. Without this and without a terminal, the runs are only counted
+    /// Do not ask. Without this and without a terminal, the runs are only counted.
+    ///
+    /// A run that no longer matches the filter when its turn comes is left unchanged.
     #[arg(long, requires = MANY)]
     yes: bool,
 }
@@ -92,7 +95,8 @@ impl Action {
                     RepairMode::DryRun => client.check_purge(&run).await.map(|()| true),
                     _ => client.purge_without_scan(&run).await,
                 };
-                Ok(if is_done.map_err(|error| chain(&error))? { Applied::Done } else { Applied::NeedsScan })
+                let is_done = is_done.map_err(|error| why_not_purged(&error))?;
+                Ok(if is_done { Applied::Done } else { Applied::NeedsScan })
             }
         }
     }

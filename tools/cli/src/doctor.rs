@@ -11,7 +11,9 @@ use self::scans::Scans;
 use super::{
     Cli,
     exit::{FAILED, Trouble, one_line},
-    figures, json,
+    figures,
+    help::Details as _,
+    json,
     list::now,
     place::{At, Use},
     print,
@@ -55,10 +57,17 @@ pub(super) struct DoctorArgs {
     json: bool,
 }
 
+const DETAILS: &str = "\
+The command exits with 2 if it finds a problem.
+
+With a quorum, it tries each store from your machine and from each cloud. It also checks the identity rows,
+the stores' clocks, that the stores delete expired rows, and that PostgreSQL has `fsync` on.";
+
 /// The command; `name` is that of the program.
 pub(super) fn command(name: &str) -> Command {
     DoctorArgs::augment_args(Command::new("doctor"))
         .about("Check a deployment or a store, and suggest fixes")
+        .details(DETAILS)
         .after_help(format!(
             "Examples:\n  {name} doctor --store runs\n  {name} doctor --store runs --all --json"
         ))

@@ -64,7 +64,7 @@ impl Trouble {
         // If the first line ends with a colon, a list follows. Anything else is a hint.
         let (error, tip) = match (rest.as_slice(), first.ends_with(':')) {
             ([], _) => (first, None),
-            (rest, true) => (format!("{first} {}", rest.join(", ")), None),
+            (rest, true) => (format!("{first} {}", with_target(error, rest.join(", "))), None),
             (rest, false) => (first, Some(rest.join("; "))),
         };
         let (help, tip) = (format!("see `{usage} --help`"), advice.or(tip));
@@ -149,6 +149,16 @@ pub(super) fn one_line(text: &str) -> String {
     text.trim().chars().map(|c| if is_plain(c) { c } else { ' ' }).collect()
 }
 
+/// Adds `--target` to a list of missing arguments that has `--store`. Either flag will do, but clap names only the first.
+fn with_target(error: &clap::Error, list: String) -> String {
+    let is_missing = error.kind() == ErrorKind::MissingRequiredArgument;
+    if cfg!(feature = "deployed") && is_missing && !list.contains("--target") {
+        list.replace("--store <DIR>", "--store <DIR> or --target <TARGET>")
+    } else {
+        list
+    }
+}
+
 /// Advice for the command lines that newcomers try first.
 fn advice(error: &clap::Error) -> Option<String> {
     const NEEDS_A_CLOUD: &str = "needs the feature of a cloud: `aws`, `aliyun` or `server`";
@@ -224,5 +234,14 @@ mod tests {
         assert!(hint("list").starts_with("`run --store DIR` keeps runs"), "{}", hint("list"));
         assert!(hint("retry").starts_with("`redrive`"), "{}", hint("retry"));
         assert_eq!(hint("xyz"), "see `program --help`");
+    }
+
+    #[test]
+    fn a_missing_place_names_both_flags() {
+        let store = clap::Arg::new("store").long("store").value_name("DIR").required(true);
+        let missing = clap::Command::new("program").arg(store).try_get_matches_from(["program"]).unwrap_err();
+        let error = Trouble::of_the_command_line(&missing, "program").error;
+        let names_target = error.ends_with("--store <DIR> or --target <TARGET>");
+        assert_eq!(names_target, cfg!(feature = "deployed"), "{error}");
     }
 }

@@ -13,6 +13,7 @@ use serde_json::value::RawValue;
 use crate::{
     Cli,
     exit::{ERR_VALUE, FAILED, Trouble, say},
+    help::Details as _,
     json,
     place::{At, Place, Use},
     print,
@@ -31,7 +32,10 @@ pub(super) struct FollowArgs {
     /// Begin at the part with this index
     #[arg(long, value_name = "INDEX", default_value_t = 0)]
     from: u32,
-    /// Continue after the part with this bookmark. `--json` prints it, and the key of its run
+    /// Continue after the part with this bookmark. `--json` prints it, and the key of its run.
+    ///
+    /// If the bookmark's run belongs to a series and is gone, give the run key of the series' newest run as KEY, and add
+    /// `--series`.
     #[arg(long, value_name = "BOOKMARK", conflicts_with = "from")]
     after: Option<Bookmark>,
     /// Continue with the next runs of the series, for ever
@@ -47,10 +51,18 @@ pub(super) struct FollowArgs {
     json: bool,
 }
 
+const DETAILS: &str = "\
+A stream has the values that the run's functions emit while they run. In a terminal, a text is printed as it
+grows, and escape characters are shown as `\\u001b`, so a chunk cannot control your terminal. To a pipe or a
+file, each text is printed only when it is complete.
+
+The command warns if the run has failed, was cancelled, has returned an `Err`, or is no longer stored.";
+
 /// The command, and its help.
 pub(super) fn command(name: &str) -> Command {
     FollowArgs::augment_args(Command::new("follow"))
         .about("Print a stream of a run, until the run ends")
+        .details(DETAILS)
         .after_help(format!("Example:\n  {name} follow KEY STREAM --store runs"))
 }
 

@@ -13,6 +13,7 @@ use crate::{
     Cli, args,
     doctor::{About, Finding},
     exit::Trouble,
+    help::Details as _,
     json,
     place::{At, Use},
     print,
@@ -26,7 +27,7 @@ pub(super) struct LimitArgs {
     action: Action,
     /// The name of the limit. Only `list` needs none
     name: Option<String>,
-    /// Only this limit key, instead of all limit keys
+    /// Only this limit key, such as a tenant's name, instead of all limit keys
     key: Option<String>,
     #[command(flatten)]
     at: At,
@@ -58,9 +59,25 @@ enum Action {
     Resume,
 }
 
+const DETAILS: &str = "\
+A limit bounds the rate or the concurrency of calls. A number for one limit key overrides a number for all
+limit keys, and both override the code.
+
+Give `reset` the same limit and limit key as you gave `set`, and give `resume` the same as you gave `pause`.
+`resume` also ends a pause that `retry(after = …)` has caused. The overview of the web UI can pause and resume
+a limit too.
+
+On all backends except plain PostgreSQL, these rules apply:
+- `list` cannot find the limit keys by itself, so name one. It counts the waiting call of an ended run until
+  that call reaches the front of the queue.
+- A change for all limit keys takes up to 40 s to apply.
+- To end a pause that `retry(after = …)` has caused, give `resume` the limit key.
+- At most 256 limit keys of one limit can have their own numbers or their own pause.";
+
 pub(super) fn command(name: &str) -> Command {
     LimitArgs::augment_args(Command::new("limit"))
         .about("List, set, pause or resume the limits of functions")
+        .details(DETAILS)
         .after_help(format!("Examples:\n  {name} limit list --store runs\n  {name} limit set model --rate 60000/1m --store runs"))
 }
 

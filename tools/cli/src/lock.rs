@@ -12,19 +12,28 @@ use jointlambda_runtime::private::Described;
 use crate::{
     Cli,
     exit::{Trouble, say},
-    first_version, print,
+    first_version,
+    help::Details as _,
+    print,
 };
 
 /// `lock`.
 #[derive(Debug, Args)]
 pub(super) struct LockArgs {
-    /// Write nothing, and fail if the file is stale, or if open runs could not migrate
+    /// Write nothing, and fail if the file is empty, damaged or stale, or if open runs could not migrate.
+    ///
+    /// Use this in CI. It needs no database.
     #[arg(long, conflicts_with_all = ["new", "forget"])]
     check: bool,
-    /// Record a new version, even if the edit could go in place
+    /// Record a new version, even if the edit could go in place.
+    ///
+    /// If the workflow function is unchanged, first give the workflow's option `version` another value.
     #[arg(long)]
     new: bool,
-    /// Remove a definition, unless one of its runs is open or can be redriven in the package's deployments
+    /// Remove a definition, unless one of its runs is open or can be redriven in the package's deployments; may be repeated.
+    ///
+    /// Give at least the first 8 digits of the hash. The command reads all runs in the deployments and stages that the settings
+    /// name, and refuses if it cannot read one.
     #[arg(long, value_name = "HASH")]
     forget: Vec<String>,
     /// With `--forget`, do not look for such runs
@@ -32,9 +41,15 @@ pub(super) struct LockArgs {
     force: bool,
 }
 
+const DETAILS: &str = "\
+The command handles the lock files of all workflows in the binary. For each step of each old version, it
+prints whether a run at that step can migrate. If a run could not, the command still writes the file, but
+fails.";
+
 pub(super) fn command(name: &str) -> Command {
     LockArgs::augment_args(Command::new("lock"))
         .about("Record this version in the lock file, and check that open runs can migrate")
+        .details(DETAILS)
         .after_help(format!("Examples:\n  {name} lock\n  {name} lock --check"))
 }
 

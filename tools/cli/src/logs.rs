@@ -62,7 +62,7 @@ pub(super) struct LogsArgs {
 /// The command; `name` is that of the program.
 pub(super) fn command(name: &str) -> Command {
     LogsArgs::augment_args(Command::new("logs"))
-        .about("Print what the functions of all clouds have logged for a run")
+        .about("Print what the functions on AWS and Alibaba Cloud have logged for a run")
         .after_help(format!("Example:\n  {name} logs monday --target clouds"))
 }
 

@@ -11,7 +11,7 @@ use std::{
 use super::{
     Cli,
     args::{ResultArgs, StatusArgs, StoredRun},
-    exit::{Trouble, one_line, say},
+    exit::{Trouble, chain, one_line, say},
     figures, hints, json,
     place::Use,
     print,
@@ -240,14 +240,25 @@ pub(super) fn purge(run: &StoredRun, mode: RepairMode, cli: &Cli) -> Result<Exit
     }
 
     purged?.map_err(|error| match error {
-        PurgeError::TooEarly { .. } if run.at.store.is_some() => Trouble::of(&error)
+        PurgeError::TooEarly { .. } if run.at.store.is_some() => Trouble::new(why_not_purged(&error))
             .hint("or as soon as the process that has the store open has ended: its invocations end with it"),
-        error => Trouble::of(&error),
+        error => Trouble::new(why_not_purged(&error)),
     })?;
 
     let is_left = if is_dry_run { "would be left" } else { "is left" };
     say(format!("nothing {is_left} of run {}", typable(run.key())));
     Ok(ExitCode::SUCCESS)
+}
+
+/// The message of a refused purge. The error's own message counts a wait of a day in minutes.
+pub(super) fn why_not_purged(error: &PurgeError) -> String {
+    match error {
+        PurgeError::TooEarly { minutes } => format!(
+            "the last events of the run may still be delivered: purge it in {}",
+            figures::duration(Duration::from_mins(*minutes))
+        ),
+        _ => chain(error),
+    }
 }
 
 /// What to do about a damaged run.
@@ -528,6 +539,12 @@ mod tests {
     use super::*;
     use crate::samples::{self, committed, instance};
     use jointlambda_runtime::envelope::Failure;
+
+    #[test]
+    fn a_long_wait_for_a_purge_is_given_in_hours() {
+        let why = why_not_purged(&PurgeError::TooEarly { minutes: 1_432 });
+        assert!(why.ends_with("purge it in 23 h 52 min"), "{why}");
+    }
 
     #[test]
     fn of_a_wide_run_only_what_is_not_done_has_a_line() {

@@ -10,7 +10,9 @@ use serde::Serialize;
 use crate::{
     Cli, args,
     exit::{Trouble, one_line, typable},
-    figures, json,
+    figures,
+    help::Details as _,
+    json,
     place::At,
     print,
     summary::aligned,
@@ -46,9 +48,16 @@ struct OfWorkflow {
     overview: Overview,
 }
 
+const DETAILS: &str = "\
+The command prints the numbers of runs and failures over time, and the frequent errors. Errors that differ
+only in numbers are grouped. Queues and workers are shown only on PostgreSQL.
+
+If a cloud is down, the command shows the workflows whose home is elsewhere, and exits with 2.";
+
 pub(super) fn command(name: &str) -> Command {
     OverviewArgs::augment_args(Command::new("overview"))
         .about("Summarise recent runs, errors, queues, workers and versions")
+        .details(DETAILS)
         .after_help(format!("Example:\n  {name} overview --store runs --last 7d"))
 }
 

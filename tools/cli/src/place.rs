@@ -255,9 +255,9 @@ impl At {
         let key = typable(key);
         match &self.store {
             Some(store) => Trouble::new(format!("there is no run `{key}` in {}", store.display()))
-                .hint("give the `--id` and `--store` that `run` was given; a run is kept for 8 days after its end, or as `--retention` says"),
+                .hint("check the key with `list --all`, and use the `--store` that `run` was given; by default, a run is kept for at least 8 days after its end"),
             None => Trouble::new(format!("there is no run `{key}`"))
-                .hint("give the `--id` that `run` was given; a run is kept for 8 days after its end, or as `--retention` says"),
+                .hint("check the key with `list --all`; by default, a run is kept for at least 8 days after its end"),
         }
     }
 }
@@ -332,18 +332,27 @@ pub(super) mod deployed {
     #[derive(Clone, Debug, Default, Args)]
     #[group(skip)]
     pub(crate) struct Deployed {
-        /// The clouds where the workflow is deployed, instead of embedded ones
+        /// Use the deployment that the settings describe, instead of embedded clouds.
+        ///
+        /// If you name a provider, all clouds of the workflow must be there. `server` means PostgreSQL. Build the CLI with
+        /// jointlambda's Cargo feature for each provider: `aws`, `aliyun` or `server`.
         #[arg(long, value_enum, conflicts_with = "store")]
         pub(crate) target: Option<Target>,
-        /// Where these are; `$JOINTLAMBDA_SETTINGS`, or the package's `jointlambda.toml`, unless given
+        /// The settings file (default: `$JOINTLAMBDA_SETTINGS`, or the package's `jointlambda.toml`)
         #[arg(long, value_name = "FILE", requires = "target")]
         pub(crate) settings: Option<PathBuf>,
         /// The stage, whose settings are the package's `jointlambda.NAME.toml`
         #[arg(long = "stage", id = "run-stage", value_name = "NAME", requires = "target")]
         #[arg(conflicts_with = "settings", value_parser = settings_file::stage)]
         pub(crate) stage: Option<String>,
-        /// With `--target server`, the PostgreSQL that all clouds of the workflow are, instead of the stores in that file:
-        /// `postgres://USER@HOST/DATABASE`, or `'$DATABASE_URL'` to read that variable. `run`, `resume` and `redrive` then run the calls of their own run
+        /// With `--target server`, use this PostgreSQL database: `postgres://USER@HOST/DATABASE`, or `'$DATABASE_URL'` to read
+        /// that variable.
+        ///
+        /// The whole workflow uses this database, even if its code says that some functions run on AWS or Alibaba Cloud. You need
+        /// no settings file. If there is one, its stage and its other options still apply, but not its stores.
+        ///
+        /// You need no workers either. `run`, `resume` and `redrive` run the calls of their own run and its descendants in the
+        /// CLI's process, and the calls of no other run. They send the calls of a batch function one by one.
         #[arg(long, value_name = "ADDRESS", requires = "target")]
         pub(crate) database: Option<String>,
     }

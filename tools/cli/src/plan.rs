@@ -51,6 +51,74 @@ use quantile::{Quantile, Simulation};
 /// How often the workflow is run to measure its functions.
 const PROBES: usize = 10;
 
+/// What `plan --help` says below its summary.
+pub(super) const DETAILS: &str = r#"The search compares plans by cost and time. It is exact, so it misses no better plan. For a very large
+workflow, `plan` may have to approximate, and then says so. The text shows about a dozen plans at most.
+`--json` lists all of them, with the suggested edits in the field `savings`.
+
+`plan` also suggests edits of your code:
+- The saving of each edit assumes that you make only that edit.
+- A suggestion of chunks multiplies the function's memory by the size of the chunk, and includes the cost of
+  that memory. A new AWS account allows only 3,008 MB.
+- The saving without a GPU assumes that the function is just as fast, so `plan` also prints the time up to
+  which the edit saves money. Check that the function's `timeout` is long enough.
+- `plan` suggests neither chunks nor `pure` for functions on your own servers, and no chunks for functions
+  with an image or a GPU.
+
+`plan` makes these assumptions:
+- It knows the prices and locations of 34 regions of AWS and 20 of Alibaba Cloud, and uses the provider's
+  default prices elsewhere. Some prices of Alibaba Cloud are unverified. Function Compute's minimum of $0.0014
+  for each function in each hour with a call is left out.
+- Distances are estimates. If your traffic goes between the two providers, or crosses the border of mainland
+  China, measure the distance yourself. Your own servers have the distance 0 to every cloud, and clients are
+  in the city of the home.
+- Your account has no quotas. By default, Function Compute allows only three cards of the default type at
+  once, so further GPU calls wait.
+- Batches are as full as in earlier runs, or full if there are no such runs.
+- With `state = "home"`, every function stores its result on the home, and every fan-in stays there.
+- Each cloud is in the region that your code names. The setting `same_as` is ignored.
+- With a quorum, the estimate counts the requests to both stores of a row, but not the traffic between them.
+
+Settings such as `gpu_type`, ARM processors and a quorum change the cost. With `--target`, `plan` reads the
+settings of that deployment. Otherwise, with `--apply`, it reads the file that it will write. Without either
+flag it reads only `state`, and assumes the smallest GPU card that has enough memory.
+
+With `--given`, your own figures override the measured ones. Every field is optional:
+  {
+    "functions": { "recognise": { "AWS": 1500, "ALIYUN": 400 } },
+    "memory": { "extract": { "AWS": { "1024": 260, "2048": 150 } } },
+    "calls": { "extract": 8 },
+    "bytes": { "split": 40000 },
+    "chunks": { "map": 10 },
+    "batches": { "recognise": 2.5 },
+    "prices": { "SERVER": { "gb_second": 0.000002 } },
+    "distances": { "SERVER": { "AWS": 12 } },
+    "latencies": { "table_ms": 7, "invoke_ms": 25 }
+  }
+
+The fields of `--given` have these meanings:
+- `functions`: how long one call takes on each cloud, in milliseconds, if it runs alone. `plan` assumes that
+  the branches of a chunk use the CPU all the time. That estimate is too high for branches that wait for I/O,
+  so let `plan` measure real runs of those.
+- `memory`: the same for other memory sizes, in MB. `plan` considers only sizes that the function's failover
+  clouds offer too.
+- `calls`: how many times one run calls a function, or passes a fan-in. A fan-out has the name of its fan-in,
+  such as `map`.
+- `bytes`: how many bytes a call passes on.
+- `chunks`: how many branches one invocation runs. Give this if the argument of `.chunks(…)` is not a literal,
+  or to try another size.
+- `batches`: the average number of calls in a batch.
+- `prices`: what a cloud charges, in US dollars. The fields are `invocations_per_million`, `gb_second`,
+  `vcpu_second`, `gpu_gb_second`, `table_writes_per_million`, `table_reads_per_million`,
+  `object_puts_per_million`, `object_gets_per_million` and `egress_gb`.
+- `distances`: the milliseconds that the distance between two clouds adds to a round trip. Two clouds in one
+  city have the distance 0.
+- `latencies`: times that replace those of `--latency`, as `cargo jointlambda verify` measures them.
+  `invoke_ms`, `table_ms` and `object_ms` are the times to invoke a function, and to access the database and
+  the object store, within one cloud. `invoke_cross_ms`, `table_cross_ms` and `object_cross_ms` are the same
+  times between clouds, and include the distance. `queue_ms` is the wait in the provider's queue, and
+  `cold_start_ms` is the time of a cold start."#;
+
 /// `plan`.
 #[derive(Debug, Args)]
 pub(super) struct PlanArgs {
@@ -69,7 +137,15 @@ pub(super) struct PlanArgs {
     /// Figures that replace measured ones: times of functions by cloud and memory size, calls, bytes, prices
     #[arg(long, value_name = "JSON|FILE")]
     given: Option<String>,
-    /// Latencies of the services: none, tokyo, wan or realistic. All but wan get the distance of the regions added
+    /// How long the services take: none, tokyo, wan or realistic.
+    ///
+    /// `tokyo` models two providers in one city, with a round trip of 8 ms between them. Its times are the same for all regions,
+    /// and `plan` adds the estimated distance between the regions. `wan` has the times of `tokyo` within each cloud, and a round
+    /// trip of 40 ms between all clouds instead of the estimated distances.
+    ///
+    /// `realistic` has the times of `tokyo`. But in the simulation for `--quantile`, each time is up to 20 % longer at random,
+    /// and a failed invocation is retried only after the provider's real delay. With `none`, the services take no time, and only
+    /// the distances count.
     #[arg(long, value_name = "PROFILE", default_value = "tokyo")]
     latency: Profile,
     /// Use these clouds alone
@@ -314,7 +390,9 @@ impl PlanArgs {
         if only.is_empty() {
             only = (0..definition.clouds.len()).map(CloudIndex::from).collect();
         }
-        allowed(definition, &only).map_err(|error| Trouble::of(&error))
+        allowed(definition, &only).map_err(|error| {
+            Trouble::of(&error).hint("allow other clouds, in the function's option `on` or with `--clouds`")
+        })
     }
 
     /// The goal. Without one from the user, it is a cheaper plan that is not slower than the present one.

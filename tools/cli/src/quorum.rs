@@ -16,6 +16,7 @@ use super::{
     doctor::{About, CLOCK_OFF_MS, Finding},
     exit::{Trouble, one_line},
     figures,
+    help::Details as _,
     place::deployed::Deployed,
     print,
     run::runtime,
@@ -43,10 +44,13 @@ enum Action {
     Init,
 }
 
+const DETAILS: &str = "`cargo jointlambda deploy` runs `quorum init` for you. The command is safe to repeat.";
+
 /// The command; `name` is that of the program.
 pub(super) fn command(name: &str) -> Command {
     QuorumArgs::augment_args(Command::new("quorum"))
         .about("Set up three stores, so that runs survive the loss of any cloud")
+        .details(DETAILS)
         .after_help(format!("Examples:\n  {name} quorum init --settings jointlambda.toml"))
 }
 

@@ -10,6 +10,7 @@ use crate::{
     args::{self, StoredRun},
     bulk,
     exit::{Trouble, one_line, say, typable},
+    help::Details as _,
     json,
     operate::of_run,
     place::{At, Use},
@@ -29,7 +30,7 @@ struct EditArgs {
     /// Give a call its result in place of its function, as in `charge[3]={"Ok":"ch_91"}`
     #[arg(long, value_name = "CALL=JSON", value_parser = assignment)]
     give: Vec<(String, String)>,
-    /// Make an `at_most_once` call again although its outcome is unknown; may be repeated
+    /// Make an `at_most_once` call again although its outcome is unknown; may be repeated. This needs no lock file
     #[arg(long, value_name = "CALL")]
     repeat: Vec<String>,
     /// The reason, for the record. The same edits with the same reason take effect once
@@ -57,7 +58,7 @@ struct RepairArgs {
     /// Go back to a call or a child that has failed, and run the steps after it again; may be repeated
     #[arg(long, value_name = "STEP", conflicts_with = "fail")]
     back_to: Vec<String>,
-    /// Look for the names of `--set` only at this step, such as `ship[3]`
+    /// Look for the names of `--set` only at this step, such as `ship[3]` (default: the step at which the run failed)
     #[arg(long = "at", value_name = "STEP")]
     step: Option<String>,
     /// Edit this child, which has ended, and redrive the run with it
@@ -89,15 +90,35 @@ pub(super) struct ForkArgs {
     at: At,
 }
 
+const REPAIR_DETAILS: &str = "\
+One command takes up to 16 edits, and sets values before it gives results. `--fail` allows no other edit.
+While a call is running, `--set` needs `--give` for that call, and edits only that call's branch. You cannot
+set a loop's list, a position in messages, or an `Answer`. The API documentation of `Repair` has the rules of
+each edit.
+
+With a filter, the command prints the edits of one run as a sample before it asks.";
+
+const FORK_DETAILS: &str = "\
+Repeating the command starts no second fork.
+
+A fork cannot begin inside a branch or `within`, at a call where the run holds an `Answer`, or in a workflow
+with compensations. Nor can it begin at a call whose large values are gone. Those values are deleted when a
+run returns, migrates or is redriven.
+
+The fork may fail at a step that starts a run under a fixed key, and the command warns of that. The API
+documentation of `Client::fork` has the details.";
+
 pub(super) fn commands(name: &str) -> [Command; 2] {
     let repair = RepairArgs::augment_args(StoredRun::augment_args(Command::new("repair")))
         .group(ArgGroup::new("edits").args(["set", "give", "fail", "back_to", "repeat"]).multiple(true).required(true))
         .about("Edit a run's variables or the result of a call, and continue the run")
+        .details(REPAIR_DETAILS)
         .after_help(format!(
             "`status KEY --show-values` prints the names.\n\nExamples:\n  {name} repair monday --set 'ship::address.zip=\"10115\"' --why 'ticket 812' --dry-run --store runs\n  {name} repair --error 'unknown carrier' --set 'carrier=\"dhl\"' --why 'incident 7' --store runs"
         ));
     let fork = ForkArgs::augment_args(Command::new("fork"))
         .about("Start a new run from an earlier call of a run, which repeats effects")
+        .details(FORK_DETAILS)
         .after_help(format!("Example:\n  {name} fork monday --from quote --id monday-2 --set total=1500 --why 'wrong price' --store runs"));
     [bulk::augment(repair, &["key", "id"]), fork]
 }

@@ -71,7 +71,10 @@ pub(super) fn run(
 pub(super) fn check_place(args: &RunArgs, cli: &Cli) -> Result<(), Trouble> {
     if args.id.is_some() && place_of(args).words().is_none() && crate::settings_file::has_deployment(cli)? {
         return Err(Trouble::new("`--id` needs `--store` or `--target` in a package with a deployment")
-            .hint("add one of them; or leave out `--id` to run the functions here, in memory"));
+            .hint(
+                "add one of them, since in memory a repeated run key repeats the run's effects; \
+                   or leave out `--id` to run the functions here, in memory",
+            ));
     }
     Ok(())
 }
@@ -563,7 +566,9 @@ pub(super) fn refused(error: &OpenError) -> Trouble {
         OpenError::InUse { .. } => {
             trouble.hint("wait until that process has ended, or use another directory")
         }
-        OpenError::ReadOnly { .. } => trouble.hint("use another directory, or copy this one"),
+        OpenError::ReadOnly { .. } => {
+            trouble.hint("correct its permissions, use another directory, or copy this one")
+        }
         OpenError::OtherOwner { .. } => trouble.hint("use a directory of its own for each workflow"),
         _ => trouble,
     }

@@ -14,6 +14,7 @@ use crate::{
     Cli,
     exit::{Trouble, say},
     filter::instant,
+    help::Details as _,
     json,
     place::{At, Use},
     print,
@@ -62,9 +63,21 @@ struct Listed {
     report: ScheduleReport,
 }
 
+const DETAILS: &str = "\
+A pause lasts until you resume the schedule. `overview` and the web UI also show what `schedule list` prints.
+If the binary has several workflows, add the workflow's name, as in `schedule pause nightly`.
+
+If several versions are deployed, only one of them starts the scheduled runs, normally the newest. `take`
+gives that job to this version.
+
+`backfill` starts the ticks from `--since` up to but not including `--until`, and at most 10,000. Before each
+start, it waits until the schedule has no open run, unless `overlap` is `allow`. For a tick older than the
+`retention`, it cannot tell whether the tick has had a run, and refuses without `--again`.";
+
 pub(super) fn command(name: &str) -> Command {
     ScheduleArgs::augment_args(Command::new("schedule"))
         .about("List, pause, resume or backfill schedules")
+        .details(DETAILS)
         .after_help(format!("Examples:\n  {name} schedule list --store runs\n  {name} schedule backfill --since 2d --store runs"))
 }
 

@@ -10,7 +10,10 @@ use crate::{
     Cli,
     args::StoredRun,
     exit::{Trouble, say},
-    figures, input,
+    figures,
+    help::Details as _,
+    input,
+    operate::why_not_purged,
     place::{At, Use},
     run::runtime,
     send,
@@ -32,9 +35,12 @@ pub(super) struct ResetArgs {
     at: At,
 }
 
+const RESET_DETAILS: &str = "A held series refuses messages, because its last run has not succeeded.";
+
 pub(super) fn command(name: &str) -> Command {
     StartOptions::only_with("input", ResetArgs::augment_args(Command::new("reset")))
         .about("Let a held series continue without the state of its last run")
+        .details(RESET_DETAILS)
         .after_help(format!("Example:\n  {name} reset ada --input 500 --store runs"))
 }
 
@@ -61,7 +67,8 @@ pub(super) fn purge(series: &StoredRun, cli: &Cli) -> Result<ExitCode, Trouble> 
     let purge = async |client: &Client| Ok(client.series(series.key()).purge().await);
     let reached = runtime()?.block_on(series.at.ask(cli, Use::Change, purge))?;
     runtime()?.block_on(series.at.finish_purge(cli))?;
-    let count = reached.map_err(|error| Trouble::of(&error))?.map_err(|error| Trouble::of(&error))?;
+    let purged = reached.map_err(|error| Trouble::of(&error))?;
+    let count = purged.map_err(|error| Trouble::new(why_not_purged(&error)))?;
 
     let key = typable(series.key());
     if count == 0 {

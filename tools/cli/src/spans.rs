@@ -22,13 +22,19 @@ use jointlambda_trace::{Errors, Ids, Options, Span, chrome, spans};
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(super) struct SpanArgs {
-    /// Send the run as a trace to a collector of OpenTelemetry, such as http://127.0.0.1:4318
+    /// Send the run as a trace to an OpenTelemetry collector, such as `http://127.0.0.1:4318`.
+    ///
+    /// This needs the feature `telemetry`. An `http://` URL must name this machine, unless you set `JOINTLAMBDA_ALLOW_HTTP=true`.
     #[arg(long, value_name = "URL", conflicts_with_all = ["json", "html", "format"])]
     otlp: Option<String>,
-    /// Print the run as a trace: `otlp` for a collector, `chrome` for the viewer at ui.perfetto.dev
+    /// Print the run as a trace: `otlp` for a collector, `chrome` for the viewer at ui.perfetto.dev.
+    ///
+    /// `otlp` needs the feature `telemetry`.
     #[arg(long, value_enum, value_name = "FORMAT", conflicts_with_all = ["json", "html"])]
     format: Option<Format>,
-    /// Name the trace as older receivers of AWS X-Ray want it
+    /// Give the trace an id that older receivers of AWS X-Ray accept.
+    ///
+    /// The first 8 hexadecimal digits of the trace id are then the run's start time, in seconds.
     #[arg(long)]
     xray: bool,
     /// Include the key of the run in the trace

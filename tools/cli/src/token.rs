@@ -22,10 +22,10 @@ pub(super) struct TokenArgs {
     /// The requests that it allows, with commas between them
     #[arg(long, value_name = "VERBS", required = true, value_delimiter = ',', value_parser = Verb::ALL.map(|(_, name)| name))]
     allow: Vec<String>,
-    /// Only for the run with this key
+    /// Only for the run with this run key, and for the series with this key
     #[arg(long, allow_hyphen_values = true)]
     key: Option<String>,
-    /// For all workflows of an application, instead of the one that you name
+    /// For all workflows that `app!` lists, instead of the one that you name
     #[arg(long, conflicts_with = "key")]
     all: bool,
     /// How long it is valid

@@ -19,6 +19,7 @@ use super::{
     Cli,
     exit::{Trouble, chain, one_line},
     follow::text_of,
+    help::Details as _,
     interrupt, page,
     place::{At, Place, Use, folder_of, open_store, store_of},
     print,
@@ -62,15 +63,35 @@ pub(super) struct UiArgs {
     /// Only show runs: nothing can be changed, and waits show no ticket
     #[arg(long)]
     read_only: bool,
-    /// Also show inputs, results, and the arguments and failed attempts of calls
+    /// Also show inputs, results, replies, streams, and the arguments and failed attempts of calls
     #[arg(long)]
     show_values: bool,
 }
+
+const DETAILS: &str = "\
+This command needs jointlambda's Cargo feature `ui`.
+
+The tab \"All runs\" lists the runs of all workflows together. On AWS and Alibaba Cloud, the list of open runs
+updates by itself unless there are over 10,000. In a large table on PostgreSQL, the filters \"Key begins with\"
+and \"Tags\" are faster than the search box.
+
+Forms start a run, send a signal or a message, and repair runs. \"Send a message…\" waits 5 seconds for a reply,
+and \"Send to a series…\" can start a run.
+
+The form of a repair shows a dry run for you to confirm. With `--show-values`, you can edit the variables of
+the run's current step there. For a single run, those edits apply only if the run is still at that step. For
+another step or a child, choose it in the form, and type one `NAME=JSON` on each line of \"Further values to
+set\".
+
+The estimated cost of a run uses the setting `gpu_type` only with `--target`, and otherwise the smallest card
+that has enough memory. A batch can hold calls from several runs, but the estimate charges the whole batch to
+the run that you are looking at.";
 
 /// The command, and its help.
 pub(super) fn command(name: &str) -> Command {
     UiArgs::augment_args(Command::new("ui"))
         .about("Serve the web UI, which shows runs and lets you act on them")
+        .details(DETAILS)
         .after_help(format!("Example:\n  {name} ui --store runs"))
 }
 

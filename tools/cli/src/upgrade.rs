@@ -15,7 +15,9 @@ use serde::Serialize;
 use crate::{
     Cli,
     exit::{Trouble, one_line, say},
-    figures, json,
+    figures,
+    help::Details as _,
+    json,
     place::{At, Use},
     print,
     run::runtime,
@@ -63,9 +65,24 @@ struct Entry<'a> {
     run: &'a RunUpgrade,
 }
 
+const DETAILS: &str = "\
+By default, the command covers all workflows of the binary. You can interrupt it, and run it again. After exit
+code 0, no open run needs an old version.
+
+On PostgreSQL, the command leaves out each run that is in a call while old workers are still running. `--wait`
+waits for those runs.
+
+On AWS and Alibaba Cloud, the command first checks that the new version is deployed. It then migrates runs
+even in the middle of a call, except an `at_most_once` call. It skips a cloud that has missed a release after
+`deploy --without`.
+
+A run at a step that the lock file marks with `stays` needs its old version until that step has ended.
+`doctor` names the run, and `--dry-run` names its version.";
+
 pub(super) fn command(name: &str) -> Command {
     UpgradeArgs::augment_args(Command::new("upgrade"))
         .about("Migrate the open runs of other versions to this version, with their children")
+        .details(DETAILS)
         .after_help(format!(
             "Examples:\n  {name} upgrade --dry-run --store runs\n  {name} upgrade monday --store runs"
         ))

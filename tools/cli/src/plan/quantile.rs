@@ -1,5 +1,6 @@
-//! Finds plans by quantiles. Averages add up along a run, but quantiles do not. So plans are run on embedded
-//! clouds, in virtual time.
+//! Finds plans by quantiles. Averages add up along a run, but quantiles do not. So embedded clouds run the plans
+//! in virtual time, from the cheapest on, until one meets the deadline often enough. They use the real protocol, and functions
+//! that take as long as was measured.
 
 use std::{error::Error, str::FromStr};
 

@@ -54,8 +54,12 @@ async fn send(url: &str, lines: Vec<String>) -> Result<(), Trouble> {
     for line in lines {
         let response = client.post(line).await.map_err(|error| {
             let scheme = if url.starts_with("https:") { "HTTPS" } else { "HTTP" };
-            Trouble::new(format!("the collector at {url} did not take the trace: {}", chain(&error)))
-                .hint(format!("does it listen there for OTLP by {scheme}?"))
+            Trouble::new(format!("the collector at {url} did not take the trace: {}", chain(&error))).hint(
+                format!(
+                    "does it listen there for OTLP by {scheme}? If its certificate is not trusted, \
+                     name the certificate authority in SSL_CERT_FILE"
+                ),
+            )
         })?;
 
         let status = response.status();

@@ -6,7 +6,10 @@
 //! - to change anything, an `Origin` that is this server, and a second token that only its forms have.
 //!
 //! The answers forbid the browser to load or run anything from elsewhere, to show the pages in a frame, and
-//! to cache them.
+//! to cache them. Run keys, tags, errors and values are escaped.
+//!
+//! Another user of the machine can reach the port, but gets nothing without the token. Anyone who can read the
+//! terminal can read the token.
 
 use std::{io, sync::Arc};
 
