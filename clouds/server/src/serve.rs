@@ -20,33 +20,59 @@ use jointlambda_settings::{
     database::{SCHEMA_NAME, from_variable, in_schema, is_schema},
 };
 
-/// Runs the functions of workflows on a server of your own.
+const EXIT_CODES: &str = "\
+Exit codes:
+  0  The worker has shut down after SIGTERM.
+  1  The worker has failed, and a restart may help.
+  2  The settings or the flags are wrong.";
+
+/// Takes the calls of workflows from a PostgreSQL database, and runs them.
+///
+/// `jointlambda::serve!(Workflow, server)` generates this binary. To run workers inside your own service instead, set these
+/// options in code, with `jointlambda::server::Settings`. Only `--schema` has no equivalent there.
 #[derive(Debug, Parser)]
-#[command(version, disable_help_subcommand = true)]
+#[command(version, disable_help_subcommand = true, after_long_help = EXIT_CODES)]
 struct Arguments {
-    /// The file that says where the workflow is deployed; `$JOINTLAMBDA_SETTINGS`, or `jointlambda.toml`, unless given
+    /// The settings file, which names the database (default: `$JOINTLAMBDA_SETTINGS`, or `jointlambda.toml` in the current
+    /// folder).
+    ///
+    /// If `jointlambda.toml` is missing, the worker uses `--database`, or else the variable `DATABASE_URL`. It then refuses a
+    /// database whose workers have had a settings file.
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
-    /// The database of all clouds of the workflow, instead of the stores in that file: `postgres://USER@HOST/DATABASE`.
-    /// `$DATABASE_URL` if there is no such file
+    /// The database for all clouds of the workflow, instead of the stores in the settings file: `postgres://USER@HOST/DATABASE`
     #[arg(long, value_name = "ADDRESS")]
     database: Option<String>,
-    /// The cloud that this is, where several of the workflow are servers
+    /// The cloud whose calls this worker runs. You need this flag if several clouds of the workflow are on PostgreSQL
     #[arg(long, value_name = "NAME")]
     cloud: Option<String>,
-    /// Run only the calls of these functions
+    /// Run only the calls of these functions.
+    ///
+    /// If no worker runs a function that has a limit, its waiting calls still get permits. Each of these permits stays unused
+    /// until its lease expires.
     #[arg(long, value_name = "FUNCTION,…", value_delimiter = ',')]
     only: Vec<String>,
     /// The most invocations that are handled concurrently (default: `concurrency` of the settings, or 64)
     #[arg(long, value_name = "EVENTS")]
     concurrency: Option<usize>,
-    /// The memory that functions may have together, in MB: all of the process's, unless given
+    /// How much memory the running functions may use together, in MB (default: all memory that the process may use).
+    ///
+    /// Only functions that declare their `memory` count. If the process grows far beyond what its functions declare, the log
+    /// names those functions.
     #[arg(long, value_name = "MB")]
     memory: Option<u64>,
     /// The size of the connection pool (default 12). The queue uses two more connections, and notifications one
     #[arg(long, value_name = "NUMBER")]
     connections: Option<usize>,
-    /// Serve `GET /health` and `GET /metrics` here. A workflow with `http` or public callbacks is served here, without metrics
+    /// Serve `GET /health` and `GET /metrics` here.
+    ///
+    /// If the workflow has an HTTP API or a public endpoint for signals, this address serves those instead of the metrics.
+    ///
+    /// The worker handles N requests at once, where N is (`ulimit -n` − 64) / 2, and at most 4,096. Beyond ¾ N open connections,
+    /// it closes the one that has waited longest for its client. `/health` responds even at these bounds.
+    ///
+    /// A client has 10 s to send its headers, and 60 s to send its body, with pauses of up to 10 s. A slower body gets 408. All
+    /// bodies together may take 96 MB, not counting the first 16 KB of each. Beyond that, a request gets 503.
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: Option<SocketAddr>,
     /// Serve `GET /metrics` and `GET /health` here, and nothing else
@@ -64,8 +90,13 @@ struct Arguments {
     /// Accept a database that loses commits in a crash: for tests
     #[arg(long)]
     unsafe_database: bool,
-    /// Print the SQL that makes the tables and two roles, of which `jl_run` may run workflows, and end. The tables
-    /// are in the schema `jl`, or in this one
+    /// Print the SQL that creates the tables and two database roles, and exit.
+    ///
+    /// The tables are in the schema NAME, which is `jl` by default. The role `jl_run` may run workflows. A role that owns its
+    /// schema needs no other permission.
+    ///
+    /// You can run the SQL again at any time. It locks a table only if it must change the table, and waits at most a second for
+    /// the lock.
     #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "jl", value_parser = schema_name)]
     schema: Option<String>,
 }

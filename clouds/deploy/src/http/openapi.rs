@@ -22,10 +22,26 @@ const REFUSALS: [(u16, &str); 6] = [
 ];
 const OF_BODIES: [(u16, &str); 4] = [
     (408, "The body did not arrive in time"),
-    (413, "The body is too large"),
+    (
+        413,
+        "The body has over 4 MB, or its value would take over 64 MB of memory, as 100,000 objects in a `serde_json::Value` do",
+    ),
     (415, "The body is not `application/json`, or has an unknown encoding"),
-    (422, "The JSON does not fit the type"),
+    (
+        422,
+        "The JSON does not fit the type. An integer may be written as `7.0`, except inside a tagged or untagged enum, \
+         or a flattened field",
+    ),
 ];
+
+const OVERVIEW: &str = "Every request is idempotent, except cancelling a series. If a newer run of the series has started \
+    in between, a repeated request cancels that run.";
+
+/// Where the response to a follower of a series begins.
+const FOLLOW_SERIES: &str = "With a bookmark in `Last-Event-ID` or `?after=`, the response continues after the bookmark, \
+    and skips the runs that have expired or were purged. If the newest run is gone too, it waits for the next run. \
+    It is 404 only if the whole series has expired. Without a bookmark, the response begins with the newest run, \
+    or normally with the run before it if the newest is gone. It is 404 if both are gone.";
 
 pub(super) fn document<'s>(workflows: impl Iterator<Item = &'s Served>) -> Value {
     let (mut paths, mut schemas) = (Map::new(), Schemas::new());
@@ -38,7 +54,7 @@ pub(super) fn document<'s>(workflows: impl Iterator<Item = &'s Served>) -> Value
         "required": ["workflow", "key", "run"],
         "properties": {
             "workflow": text,
-            "key": text,
+            "key": { "type": "string", "description": "The run key. For a series, that of its newest run" },
             "run": text,
             "status": { "type": "string", "enum": ["running", "cancelling", "returned", "err", "failed", "cancelled"] },
             "started_at": time,
@@ -59,7 +75,7 @@ pub(super) fn document<'s>(workflows: impl Iterator<Item = &'s Served>) -> Value
     workflows.for_each(|served| add(served, &mut paths, &mut schemas));
     json!({
         "openapi": "3.1.0",
-        "info": { "title": "Workflows", "version": "1", "description": "Every request is idempotent." },
+        "info": { "title": "Workflows", "version": "1", "description": OVERVIEW },
         // Relative to this document, wherever the API is mounted.
         "servers": [{ "url": "." }],
         "security": [{ "token": [] }],
@@ -77,7 +93,14 @@ pub(super) fn document<'s>(workflows: impl Iterator<Item = &'s Served>) -> Value
 fn add(served: &Served, paths: &mut Map<String, Value>, schemas: &mut Schemas) {
     let (name, input) = (served.name(), input(served, schemas));
     let mut runs = items(served, Of::Run, schemas);
-    runs[0].1["put"] = operation(name, "start", &[(200, "The run exists")], input);
+    let responses = [
+        (200, "The run exists"),
+        (
+            409,
+            "The run key was used with another input or by another version, or is reserved for a schedule or a series",
+        ),
+    ];
+    runs[0].1["put"] = operation(name, "start", &responses, input);
     paths.extend(runs.into_iter().map(|(rest, item)| (format!("/{name}/runs/{{key}}{rest}"), item)));
     // Only a message starts a run of a series.
     if served.workflow.topics().next().is_some() {
@@ -126,7 +149,11 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
             vec![key.clone(), in_path("id", "The idempotency key of the message", MAX_KEY_BYTES)];
         let responses = [
             (200, "The message is stored"),
-            (409, "The run has ended, the topic is closed or full, or the id has another message"),
+            (
+                409,
+                "The run has ended, the topic is closed or full, or the id has another message. A wait for a reply \
+                 also gets this if the run ends without one",
+            ),
             (202, "The message is stored, and has no reply yet: send it again"),
         ];
         let responses = &responses[..2 + usize::from(has_replies)];
@@ -151,8 +178,12 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
     let streams = served.workflow.streams().zip(types.streams);
     for (stream, chunk) in streams.filter(|(stream, _)| !types.foreign_streams.contains(stream)) {
         let stream = utf8_percent_encode(stream, IN_PATH);
-        let mut follow =
-            operation(&format!("follow_{stream}"), &[(200, "Server-sent events, one for each part")], None);
+        let what = "Server-sent events, one for each part. A request with `Accept: text/event-stream` gets a 200 without \
+                    events instead of a 503, so that `EventSource` reconnects";
+        let mut follow = operation(&format!("follow_{stream}"), &[(200, what)], None);
+        if of == Of::Series {
+            follow["description"] = json!(FOLLOW_SERIES);
+        }
         follow["responses"]["200"]["content"] = json!({ "text/event-stream": { "schema": { "type": "string" }, "x-event-data": part(chunk(schemas)) } });
         follow["security"] = json!([{ "token": [] }, { "token_in_url": [] }]);
 
@@ -161,7 +192,10 @@ fn items(served: &Served, of: Of, schemas: &mut Schemas) -> Vec<(String, Value)>
         let what = "The id of the last event that the client has. The header `Last-Event-ID` overrides it";
         let after = in_query("after", what, json!({ "type": "string", "pattern": pattern }));
 
-        let what = "Choose `bookmarks`. From an index the server cannot tell that another part has taken its place. By default an event has an index, and a bookmark follows as an id without data";
+        let what = "Choose `bookmarks`. From an index the server cannot tell that another part has taken its place. \
+                    By default an event has an index, and a bookmark follows as an id without data. \
+                    Without `Accept: text/event-stream`, the default is `indexes`. \
+                    Reconnect with the last id that you have seen, even if that id had no data";
         let ids = in_query("ids", what, json!({ "type": "string", "enum": ["bookmarks", "indexes"] }));
         items.push((format!("/streams/{stream}"), json!({ "parameters": [key, after, ids], "get": follow })));
     }

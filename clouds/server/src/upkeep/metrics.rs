@@ -145,23 +145,52 @@ pub(crate) struct Subject {
 /// All metrics, as text. If a database does not answer, its gauges are left out.
 pub(crate) async fn scrape(subjects: &[&Subject]) -> String {
     let mut registry = Registry::with_prefix("jointlambda");
-    registry.register("runs_started", "Runs that this process started or redrove", COUNTED.started.clone());
-    registry.register("runs_ended", "Runs that this process ended", COUNTED.ended.clone());
+    registry.register(
+        "runs_started",
+        "Runs that this process started, redrove or migrated. A run from start_in counts once its \
+         transaction has committed",
+        COUNTED.started.clone(),
+    );
+    registry.register(
+        "runs_ended",
+        "Runs that this process ended. The status is returned, err, failed, cancelled, or moved if the run \
+         migrated to another version",
+        COUNTED.ended.clone(),
+    );
     registry.register(
         "series_held",
-        "Holds that began, and messages that they refused",
+        "Rises by one when a series is held, and by one for each message that a held series refuses",
         COUNTED.held.clone(),
     );
-    registry.register("ticks_dropped", "Ticks of a schedule that got no run", COUNTED.dropped_ticks.clone());
-    registry.register("events_dropped", "Events that this process gave up", COUNTED.dropped_events.clone());
-    registry.register("call_attempts", "Attempts of functions in this process", COUNTED.attempts.clone());
+    registry.register(
+        "ticks_dropped",
+        "Ticks of a schedule that got no run. The reason is overlap if an earlier run was still open, \
+         missed if the tick was noticed too late, or shard_down if the database for the run was down",
+        COUNTED.dropped_ticks.clone(),
+    );
+    registry.register(
+        "events_dropped",
+        "Invocations or events that this process dropped. The reason is unsigned if they lacked a valid \
+         signature, refused if they were unreadable, or dead_lettered if their delivery was given up",
+        COUNTED.dropped_events.clone(),
+    );
+    registry.register(
+        "call_attempts",
+        "Attempts of functions in this process. The status is returned, err, failed after a panic or a \
+         timeout, or repeated if the function's SQL transaction had to start again",
+        COUNTED.attempts.clone(),
+    );
     registry.register_with_unit(
         "call_duration",
         "How long an attempt ran",
         Unit::Seconds,
         COUNTED.durations.clone(),
     );
-    registry.register("limit_requests", "Requests for permits in this process", COUNTED.permits.clone());
+    registry.register(
+        "limit_requests",
+        "Requests for permits in this process. The status is admitted or queued",
+        COUNTED.permits.clone(),
+    );
     register_quorum(&mut registry);
     let (read, mut by_database) = (Read::default(), BTreeMap::<_, Vec<_>>::new());
     for &subject in subjects {
@@ -181,17 +210,27 @@ pub(crate) async fn scrape(subjects: &[&Subject]) -> String {
         Unit::Seconds,
         read.age,
     );
-    registry.register("limit_running", "Executions that hold a permit", read.running);
-    registry.register("limit_waiting", "Calls that wait for a permit", read.waiting);
+    registry.register("limit_running", "Executions that hold a permit. Missing with a quorum", read.running);
+    registry.register("limit_waiting", "Calls that wait for a permit. Missing with a quorum", read.waiting);
     registry.register_with_unit(
         "limit_wait",
-        "How long the oldest of them has waited",
+        "How long the oldest call has waited for a permit. Missing with a quorum",
         Unit::Seconds,
         read.wait,
     );
-    registry.register("open_runs", "Runs in the database that have not ended", read.open_runs);
+    registry.register(
+        "open_runs",
+        "Open runs in the database. The label deployment is the id of their version. The label served is \
+         true if workers of that version are running, or if other workers can migrate all these runs. The \
+         label workflow is empty for a version that this worker does not run",
+        read.open_runs,
+    );
     registry.register("held_series", "Series that refuse messages until an operator acts", read.held_series);
-    registry.register("connections", "Connections of this process to PostgreSQL", read.connections);
+    registry.register(
+        "connections",
+        "Connections of this process to PostgreSQL. The state is busy or idle",
+        read.connections,
+    );
     let mut text = String::new();
     encode(&mut text, &registry).expect("a String takes all writes");
     text
@@ -209,7 +248,7 @@ fn register_quorum(registry: &mut Registry) {
     registry.register("quorum_failures", "Requests and probes of this process that a store failed", failures);
     registry.register(
         "quorum_moves",
-        "Rows that this process put on another pair of stores",
+        "Rows that this process moved to another pair of stores, or created there, because a store had failed",
         ConstCounter::new(counts.moves),
     );
 }
