@@ -1,11 +1,11 @@
 //! Applications.
 
-/// Declares an application: several workflows in one program.
+/// Declares an application: several workflows in one binary.
 ///
 /// ```
 /// # use jointlambda::prelude::*;
 /// jointlambda::workflow! {
-///     const HOME: Cloud = Cloud::server("home");
+///     const AWS: Cloud = Cloud::aws("ap-northeast-1");
 ///
 ///     #[workflow]
 ///     pub async fn order(id: u64) { notify(id).await }
@@ -21,10 +21,19 @@
 /// # fn main() {}
 /// ```
 ///
-/// `main!`, `serve!` and `server::start` take an application wherever they take a workflow. A `Client` is always for
-/// one workflow. Each workflow keeps its own definition and its own runs, so joining an application changes no id.
+/// This declares the type `Shop`. `main!`, `serve!` and `server::start` take an application wherever they take a workflow, as in
+/// `main!(Shop)`. But an application cannot give the command `run` flags of its own, and a `Client` is always for one workflow.
+/// Each workflow keeps its own versions and its own runs, so joining an application changes no id. See also
+/// `docs/write/larger-projects.md#several-workflows-in-one-binary`.
 ///
-/// The program refuses to start if two workflows have one name, or if they declare one cloud differently.
+/// `cargo jointlambda build` writes one Terraform configuration or module for each provider, and one folder for your own servers.
+/// It reports these mistakes, and so does the binary when it starts:
+///
+/// - Two workflows have the same name.
+/// - Two cloud constants have the same name, but different providers or regions.
+/// - Two workflows declare a rate limit with the same name, but different numbers.
+/// - A child workflow and its parent have different homes, or the child declares a cloud that its parent does not declare.
+/// - The settings have a section `[workflows.NAME]`, but the application has no such workflow.
 #[macro_export]
 macro_rules! app {
     ($(#[$attribute:meta])* $visibility:vis $name:ident = [$($workflow:ty),+ $(,)?] $(;)?) => {

@@ -1,19 +1,18 @@
 //! Durable workflows in ordinary Rust, on AWS, Alibaba Cloud or PostgreSQL, without an orchestrator.
 //!
-//! A job of several steps should finish even if a process crashes in between. With this crate, you write the job as an
-//! `async fn`, called a *workflow*, and each step as a *function*. Each function saves its result once, and then invokes the
-//! next function itself. One execution of a workflow is called a *run*. The guide is in `docs/` of the repository.
+//! A job with several parts should finish even if a process crashes in between. With this crate, you write the job as an
+//! `async fn`, called a *workflow*, and each part as a *function*. Each function saves its result once, and then invokes the next
+//! function itself. One execution of a workflow is called a *run*. The guide is in `docs/` of the repository.
 //!
 //! # A first workflow
 //! This workflow counts letters on two clouds. [`Embedded`] emulates those clouds in the current process.
 //!
 //! ```
-//! #[jointlambda::workflow_mod]
-//! mod texts {
-//!     use jointlambda::prelude::*;
+//! use jointlambda::prelude::*;
 //!
+//! jointlambda::workflow! {
 //!     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-//!     const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
+//!     const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
 //!
 //!     /// How many letters a text has, word by word.
 //!     #[workflow]
@@ -28,7 +27,7 @@
 //!         Ok(text.split_whitespace().map(str::to_owned).collect())
 //!     }
 //!
-//!     #[function(on = ALI, failover = [AWS])]
+//!     #[function(on = ALIYUN, failover = [AWS])]
 //!     async fn count(word: String) -> u64 {
 //!         word.chars().count() as u64
 //!     }
@@ -39,17 +38,13 @@
 //!     }
 //! }
 //!
-//! use texts::{Letters, letters};
-//!
-//! # tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
+//! # #[tokio::main] async fn main() -> std::result::Result<(), Box<dyn std::error::Error>> {
 //! let text = "no orchestrator anywhere".to_owned();
 //! let clouds = jointlambda::Embedded::<Letters>::in_memory();
 //! let distributed = clouds.run("an idempotency key", text.clone()).await?;
 //! let plain = letters(text).await; // the same function, as ordinary Rust
 //! assert_eq!(distributed, plain);
-//! # Ok::<(), Box<dyn std::error::Error>>(())
-//! # })?;
-//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! # Ok(()) }
 //! ```
 //!
 //! # The names that you need first
@@ -57,8 +52,8 @@
 //! | to | use |
 //! |---|---|
 //! | declare a workflow | [`workflow!`] or [`#[workflow_mod]`](workflow_mod), with `use jointlambda::`[`prelude`]`::*` |
-//! | declare a step, and say where it runs | [`#[function]`](macro@function), [`Cloud`] |
-//! | run steps in parallel | [`fan_out`](prelude::fan_out) |
+//! | declare a function, and say where it runs | [`#[function]`](macro@function), [`Cloud`] |
+//! | make calls in parallel | [`fan_out`](prelude::fan_out) |
 //! | wait for a time, or for a signal from outside | [`sleep`](prelude::sleep), [`callback`](prelude::callback) |
 //! | make a side effect safe to repeat | [`call`], whose id is an idempotency key |
 //! | test a workflow against crashes | `testing::every_fault` |
@@ -76,7 +71,8 @@
 //! | pools, clients and context for functions | [`#[init]`](macro@init), [`state`], [`provide`], [`context()`] |
 //! | runs that start from a schedule or an event | [`Tick`], [`Object`], [`events`] |
 //! | finding and inspecting runs | [`RunId`], [`Status`], [`tag`], [`runs`] |
-//! | several workflows in one binary | [`App`] |
+//! | several workflows in one binary | [`app!`], [`App`] |
+//! | converting the values of open runs for a new version | [`#[upgrade]`](mod@upgrade) |
 //! | serving workflows, each behind a Cargo feature | `serve!`, `server`, `http` |
 //!
 //! # Start and manage runs
@@ -140,161 +136,9 @@
 //! lists runs, shows and draws their state, cancels and redrives them, and prints the workflow as a graph or
 //! as JSON.
 
-/// Declares workflows in the current module. It takes the items of [`#[workflow_mod]`](workflow_mod), and gives the same
-/// tables and errors. It suits a file that holds one workflow. `rustfmt` formats only the attribute's items.
-///
-/// ```
-/// use jointlambda::prelude::*;
-///
-/// jointlambda::workflow! {
-///     const AWS: Cloud = Cloud::aws("us-east-1");
-///
-///     #[workflow]
-///     pub async fn greet(name: String) -> String { hello(name).await }
-///
-///     #[function]
-///     async fn hello(name: String) -> String { format!("Hello, {name}!") }
-/// }
-/// # fn main() { let _ = <Greet as jointlambda::Workflow>::definition(); }
-/// ```
-pub use jointlambda_macros::workflow;
-/// Declares workflows: their clouds, their functions, and the functions that call them.
-///
-/// This is a summary. The guide is in `docs/` of the repository: `docs/reference/attributes.md` has each key, and
-/// `docs/reference/rust.md` the Rust that a workflow may use.
-///
-/// ```
-/// #[jointlambda::workflow_mod]
-/// mod searching {
-///     use jointlambda::prelude::*;
-///
-///     const HOME: Cloud = Cloud::server("home");
-///
-///     #[workflow(deadline = "1h")]
-///     pub async fn search(start: u64) -> u64 {
-///         let mut x = start;
-///         while x != 1 {
-///             x = if x % 2 == 0 { halve(x).await } else { triple(x).await };
-///         }
-///         x
-///     }
-///
-///     #[function]
-///     async fn halve(x: u64) -> u64 { x / 2 }
-///
-///     #[function(timeout = "5s", retry(attempts = 3))]
-///     async fn triple(x: u64) -> u64 { 3 * x + 1 }
-/// }
-/// # fn main() { let _ = <searching::Search as jointlambda::Workflow>::definition(); }
-/// ```
-///
-/// # Items
-/// The macro emits every item as written, so each can be called directly.
-///
-/// | item | meaning |
-/// |---|---|
-/// | `const NAME: Cloud = Cloud::server("name")`, `Cloud::aws("region")`, `Cloud::aliyun("region")` | a cloud: PostgreSQL workers, AWS or Alibaba Cloud |
-/// | `#[workflow] async fn order` | a workflow. The macro adds the type `Order`, which implements [`Workflow`]. Keys: `deadline`, `lock`, `child`, `series`, `show(…)`, `schedule(…)`, `http`, `events`, `callbacks`, `cleanup`, `context`, `home`, `version`, `max_turns`, `max_branches`, `max_calls` |
-/// | `#[function] async fn` | a function, whose outcome is committed once for each call. Keys: `on`, `failover`, [`home`](Home), `timeout`, `memory`, `cpu`, `gpu`, `retry(…)`, [`limit`](Limit), `at_most_once`, `transaction`, `dedupe`, `pure`, `interrupt`, `isolate`, `shared`, `batch(…)`, `image`, `python` |
-/// | `use path::name;` | a [`macro@function`] or a cloud of another module or crate |
-/// | `#[topic] const NAME: Topic<T>` | a [`Topic`] of messages |
-/// | `#[stream] const NAME: Stream<T>` | a [`Stream`] of chunks, which functions write while they run |
-/// | `#[upgrade(…)] fn` | translates a value of an open run for new code |
-/// | `async fn` or method that makes calls | a subroutine, which is inlined |
-///
-/// # In a workflow function
-///
-/// | code | meaning |
-/// |---|---|
-/// | `f(x).await`, `?`, `if`, `match`, `loop`, `while`, `for` | as in any Rust |
-/// | `join!(f(a), g(b))`, `try_join!(…)` | different branches, concurrently |
-/// | `fan_out(list, async \|x\| …).await`, `try_fan_out(…)` | a branch for each element; `.at_most(n)` limits concurrency, `.chunks(n)` shares invocations |
-/// | `try_join!(fail_fast; …)`, `try_fan_out(…).fail_fast()` | the first `Err` stops the other branches |
-/// | `async { … }.await` | a try block: `?` and `return` leave only the block |
-/// | `race!(f(a), g(b))`, `first_ok(k, list, async \|x\| …).await` | the first branches that are `Ok` |
-/// | [`select!`] | the first of several calls, timers and signals |
-/// | `catch(f(x)).await` | a panic, a timeout or a crash as an `Err`, also of a subroutine or an `async` block; `.within("1h")` adds a time limit |
-/// | `sleep("3 days").await`, `sleep_until(time).await` | a durable timer |
-/// | `let (ticket, answer) = callback::<T>();` | a signal: send the ticket, then `answer.within("3 days").await` |
-/// | `let mut messages = TOPIC.open();` | the messages of a [`Topic`]: `messages.next().await`, and `messages.reply(value).await` |
-/// | `TOPIC.send::<W>(key, message).await` | a message to another run |
-/// | [`child::<W>(input)`](child()) | another workflow, as a run of its own; `.key(key)` chooses its key |
-///
-/// Nothing is replayed, so the code between calls need not be deterministic. It must not block. A variable that is
-/// used after a call is serialised, so it must implement `Serialize` and `Deserialize`, or be a shared borrow of such a
-/// value, or an `anyhow::Error`. A function may run more than once: [`call`] gives it an idempotency key.
-///
-/// A distributed run gives the values and effects of the direct call, or the compiler refuses the code.
-pub use jointlambda_macros::workflow_mod;
-
-/// Marks a function that runs separately, in any module or crate. A workflow imports it with `use`, or calls it by its path.
-///
-/// It takes the same keys as beside a workflow. `docs/write/larger-projects.md` has the rules.
-///
-/// ```
-/// mod billing {
-///     use std::time::Duration;
-///
-///     const SLOW: Duration = Duration::from_secs(120);
-///
-///     #[jointlambda::function(timeout = SLOW, retry(attempts = 3))]
-///     pub async fn charge(cents: u64) -> Result<String, String> {
-///         Ok(format!("receipt for {cents}"))
-///     }
-/// }
-///
-/// #[jointlambda::workflow_mod]
-/// mod orders {
-///     use jointlambda::prelude::*;
-///
-///     use super::billing::charge;
-///
-///     const AWS: Cloud = Cloud::aws("us-east-1");
-///
-///     #[workflow]
-///     pub async fn order(cents: u64) -> bool {
-///         charge(cents).await.is_ok()
-///     }
-/// }
-/// # fn main() {
-/// let definition = <orders::Order as jointlambda::Workflow>::definition();
-/// assert_eq!(definition.functions[0].timeout_ms, 120_000);
-/// # }
-/// ```
-pub use jointlambda_macros::function;
-/// Marks the `async fn() -> Result<T>` that creates the one `T` of a process, for [`state`]: a connection
-/// pool, a client, or a model.
-///
-/// ```
-/// use jointlambda::{Embedded, prelude::*};
-///
-/// struct Rates(Vec<(String, u64)>);
-///
-/// #[init]
-/// async fn rates() -> Result<Rates> {
-///     Ok(Rates(vec![("EUR".to_owned(), 108)])) // read from a file, a service, the environment
-/// }
-///
-/// #[jointlambda::workflow_mod]
-/// mod money {
-///     use super::*;
-///     const AWS: Cloud = Cloud::aws("us-east-1");
-///
-///     #[workflow]
-///     pub async fn exchange(euros: u64) -> Result<u64> { in_cents(euros).await }
-///
-///     #[function]
-///     async fn in_cents(euros: u64) -> Result<u64> {
-///         let Rates(rates) = jointlambda::state::<Rates>().await?;
-///         Ok(euros * rates[0].1)
-///     }
-/// }
-///
-/// # #[tokio::main] async fn main() {
-/// assert_eq!(Embedded::<money::Exchange>::in_memory().run("key", 2).await.unwrap(), Ok(216));
-/// # }
-/// ```
-pub use jointlambda_macros::init;
+// With a list of names instead of a glob, rustdoc would drop the comments on the re-exports in that module.
+#[doc(inline)]
+pub use self::macros::*;
 
 #[cfg(feature = "local")]
 pub use jointlambda_local::{
@@ -319,6 +163,8 @@ pub use jointlambda_runtime::{
     tags::tag,
     topic::{Messages, Topic},
 };
+/// Runs workflows in unit tests. This module needs the Cargo feature `testing`.
+///
 /// ```
 /// # use jointlambda::prelude::*;
 /// # jointlambda::workflow! {
@@ -329,22 +175,20 @@ pub use jointlambda_runtime::{
 /// #     async fn hello(name: String) -> String { format!("Hello, {name}!") }
 /// # }
 /// # fn main() {
-/// // In a test. Without faults the workflow runs once, and then again for each one.
+/// // The workflow runs once without faults, and then again for each possible fault.
 /// jointlambda::testing::every_fault::<Greet>("Ada".to_owned(), |ended| {
 ///     assert_eq!(ended.unwrap(), "Hello, Ada!");
 /// });
 /// # }
 /// ```
 ///
-/// A test can answer what the workflow waits for from outside, or leave it without an answer. Days are
-/// skipped:
+/// A test can send the signal for which the workflow waits, or let the wait time out. Waits take no real time:
 ///
 /// ```
-/// #[jointlambda::workflow_mod]
-/// mod orders {
-///     use jointlambda::prelude::*;
+/// use jointlambda::{prelude::*, testing::Conditions};
 ///
-///     const AWS: Cloud = Cloud::aws("us-east-1");
+/// jointlambda::workflow! {
+///     const AWS: Cloud = Cloud::aws("ap-northeast-1");
 ///
 ///     #[workflow]
 ///     pub async fn order(price: u32) -> String {
@@ -363,9 +207,6 @@ pub use jointlambda_runtime::{
 ///     async fn ship(price: u32) -> String { format!("shipped for {price} dollars") }
 /// }
 ///
-/// use jointlambda::testing::Conditions;
-/// use orders::Order;
-///
 /// # fn main() {
 /// let (approved, ignored) = (Conditions::default().answer("2h", true), Conditions::default());
 /// assert_eq!(approved.plain::<Order>(5), "shipped for 5 dollars"); // the workflow function itself
@@ -374,7 +215,9 @@ pub use jointlambda_runtime::{
 /// ignored.every_fault::<Order>(5, |ended| assert_eq!(ended.unwrap(), "declined"));
 /// # }
 /// ```
+///
 #[cfg(feature = "testing")]
+#[doc(inline)]
 pub use jointlambda_testing as testing;
 
 #[cfg(feature = "deployed")]
@@ -389,13 +232,25 @@ mod deployed;
 pub mod hook;
 #[cfg(feature = "deployed")]
 pub mod http;
+mod macros;
 #[cfg(feature = "cli")]
 mod main_macro;
 mod schema;
 #[cfg(feature = "server")]
 pub mod server;
 
-/// Reports which feature is missing.
+// This stand-in reports which feature is missing. The real macro is in `deployed`.
+/// Defines the `main` function of the binary that you deploy.
+///
+/// ```text
+/// jointlambda::serve!(Orders, aws);
+/// ```
+///
+/// The first argument is the type of a workflow, or of an application from `app!`. The second argument is `aws` for AWS, `aliyun`
+/// for Alibaba Cloud, or `server` for your own workers with PostgreSQL. It needs the Cargo feature of the same name.
+///
+/// One binary contains all functions for its platform. Put the macro into the folder `src/bin`, in the file `<name>-aws.rs`,
+/// `<name>-aliyun.rs` or `<name>-server.rs`. See also `docs/reference/package.md`.
 #[cfg(not(feature = "deployed"))]
 #[doc(hidden)]
 #[macro_export]
@@ -408,7 +263,7 @@ macro_rules! serve {
     };
 }
 
-/// Inputs for a workflow with the key `events` that needs more than the payload of an event.
+/// Inputs for a workflow with the option `events` that needs more than the payload of an event.
 pub mod events {
     pub use jointlambda_runtime::events::{Enveloped, Upload};
 }
@@ -465,6 +320,7 @@ pub mod private;
 /// Everything that a workflow's file needs, including the functions and macros of the language: `use
 /// jointlambda::prelude::*;`.
 pub mod prelude {
+    #[doc(no_inline)]
     pub use jointlambda_macros::{function, init};
     pub use jointlambda_runtime::{
         Answer, Answers, Cloud, Error, Failed, Home, Resident, Result, Ticket, TimedOut, join,

@@ -122,25 +122,28 @@ fn start_workers(
     })
 }
 
-/// Defines the `main` of a program: the command of a workflow, or of an [application](crate::app!).
+/// Defines the `main` function of the CLI for a workflow, or for an [application](crate::app!).
 ///
 /// ```text
-/// jointlambda::main!(VideoAnalytics);
+/// jointlambda::main!(Orders);
 /// ```
 ///
-/// The program then has the commands `run`, `resume`, `result`, `list`, `status`, `trace`, `signal`,
-/// `cancel`, `redrive`, `purge`, `graph` and `definition`. `--help` says more. With `--json`, each prints one
-/// line, whose format has a version and [a schema](https://json-schema.org): `schema.json` of the crate
-/// `jointlambda-cli`.
+/// `Orders` is the type that `#[workflow]` generates for the workflow function `orders`. The CLI has commands such as `run`,
+/// `list`, `status`, `cancel` and `redrive`. `--help` and `docs/reference/commands.md` describe them all. With `--json`, a
+/// command prints one line. Its format has a version, and a JSON Schema in the file `schema.json` of the crate `jointlambda-cli`.
 ///
-/// `run --html FILE` and `trace RUN --html FILE` write a page about a run, as one file for a browser. With
-/// the feature `ui`, the command `ui` shows all runs in a browser, where you can cancel and redrive them.
+/// `run --html FILE` and `trace RUN --html FILE` write a page about a run, as one file for a browser. With the Cargo feature
+/// `ui`, the command `ui` shows all runs in a browser, where you can cancel and redrive them.
 ///
-/// In an application each command takes the workflow first, as in `shop status order 17`. Without one, `list`,
+/// In an application, each command takes the name of the workflow first, as in `shop status order 17`. Without that name, `list`,
 /// `doctor` and `ui` cover all workflows.
 ///
-/// With a second type after a single workflow, `run` also accepts the program's own flags. The type is a struct with
-/// `#[derive(clap::Args)]`. `TryFrom` (or `From`) turns it into the workflow's input:
+/// The exit code is 0 if the workflow function returned a value, 1 if it returned an `Err`, 2 if the run failed or was not
+/// started, 130 after Ctrl-C, and 143 after SIGTERM.
+///
+/// # Flags of your own
+/// With a second type after a single workflow, the command `run` also accepts your own flags. That type is a struct which derives
+/// `clap::Args`. The workflow's input type must implement `From<Flags>` or `TryFrom<Flags>`:
 ///
 /// ```text
 /// #[derive(clap::Args)]
@@ -159,8 +162,13 @@ fn start_workers(
 /// jointlambda::main!(VideoAnalytics, Flags);
 /// ```
 ///
-/// Write it outside of every function. Inside a function it would define a `main` that is never called, so
-/// the compiler refuses it:
+/// Your flag may have the name of one of these flags of `run`, and jointlambda then renames its own flag. `--full` becomes
+/// `--full-report`. `--show-values`, `--detach`, `--event`, `--stage`, `--tag` and `--context` get a prefix, as in
+/// `--run-detach`. If your flag has the name of any other flag of `run`, the CLI reports an error.
+///
+/// # Where to write the macro
+/// Write the macro outside every function, usually in `src/main.rs`. Inside a function, it would define a `main` that is never
+/// called, so the compiler refuses this code:
 ///
 /// ```compile_fail
 /// # use jointlambda::prelude::*;
@@ -175,9 +183,6 @@ fn start_workers(
 ///     jointlambda::main!(Greet);
 /// }
 /// ```
-///
-/// The exit code is 0 if the workflow function returned a value, 1 if it returned an `Err`, 2 if the run
-/// failed or was not started, 130 after Ctrl-C, and 143 after SIGTERM.
 #[macro_export]
 macro_rules! main {
     ($workflow:ty $(,)?) => {

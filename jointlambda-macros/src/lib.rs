@@ -47,28 +47,27 @@ use diagnostics::Diagnostics;
 use source::Source;
 use validate::Scope;
 
-/// Declares a workflow: its clouds, its functions, and the function that calls them.
-///
-/// The content is ordinary Rust. The macro emits it as written, without the attributes `#[workflow]` and
-/// `#[function]`. See the documentation of the crate `jointlambda`.
+// The crate `jointlambda` documents the public macros, and rustdoc appends the comments here to those texts.
+
+/// Write this attribute as `#[jointlambda::workflow_mod]`.
 #[proc_macro_attribute]
 pub fn workflow_mod(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
     expand_block(item.into(), Form::Module { args: args.into() }).into()
 }
 
-/// Like [`macro@workflow_mod`], but without a module of its own.
+/// Write this macro as `jointlambda::workflow! { … }`.
 #[proc_macro]
 pub fn workflow(input: proc_macro::TokenStream) -> proc_macro::TokenStream {
     expand_block(input.into(), Form::Items).into()
 }
 
-/// Marks the function that creates the one value of its type in a process.
+/// Write this attribute as `#[jointlambda::init]`, or import it from `jointlambda::prelude`.
 #[proc_macro_attribute]
 pub fn init(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
     guarded(item.into(), |item| init::expand(&args.into(), item)).into()
 }
 
-/// Marks a function that runs separately, and exports it to the workflows of other modules.
+/// Outside a workflow's block, write this attribute as `#[jointlambda::function]`, or import it from `jointlambda::prelude`.
 #[proc_macro_attribute]
 pub fn function(args: proc_macro::TokenStream, item: proc_macro::TokenStream) -> proc_macro::TokenStream {
     let args = TokenStream::from(args);
