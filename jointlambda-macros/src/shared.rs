@@ -3,6 +3,19 @@
 //! A macro sees only its own tokens. So an exported name means two things: the item, and a macro that describes it. One `use`
 //! imports both. A workflow asks each path that it awaits and does not know, by a chain of these macros. The last one calls
 //! `link`, which has one flat module again. With the id in a description, generated code reaches the function's types and keys.
+//!
+//! The function's module implements traits for `Export<ID>`, with aliases of the types, and with constants for all that may be
+//! private, such as its limit and its policy. So the workflow reaches them without a path, and no name clashes with a module or a
+//! crate.
+//!
+//! A module that has to ask emits its items at once, so an editor sees them and the workflow's type. A module without an unknown
+//! path expands in one pass.
+//!
+//! The hash covers signatures as they are written, so a function can move to another module. Equal texts of types count once only
+//! if they are one type. The generated code checks that each path means the same function in the workflow's body.
+//!
+//! Subroutines are not shared. Their methods would resolve in the importing module, where another trait or a private method can
+//! silently give them another meaning.
 
 mod answers;
 mod awaited;

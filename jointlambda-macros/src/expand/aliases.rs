@@ -2,6 +2,10 @@
 //!
 //! rustc checks an item again if any of its tokens has moved, relative to the item. An edit of one function moves all
 //! that follow it. So the glue, which takes longest to check, has no token of a function, and uses these names instead.
+//!
+//! After an edit of one function, rustc then checks only that function again. This needs `#[workflow_mod]`, and an edit below the
+//! workflow function and its subroutines. The span of `workflow!` covers the whole block, so each edit changes it. The binary
+//! `compile-time` of `bench` shows whether this still works.
 
 use std::collections::HashMap;
 

@@ -8,6 +8,16 @@
 //!
 //! A `let` of ours whose value has tokens of the user has a type, if only `_`, and a `match` is located at its value. Otherwise rustc
 //! reads the position of the macro to check them, and so checks the glue again whenever the length of the file changes.
+//!
+//! The glue names no type of a variable. Each variable has a zero-sized witness, `Var<_>`, and rustc infers its type from what is
+//! put in and taken out. The states are in source order for that reason. One further state names all variables, so that the
+//! runtime can add the shapes of their types to the hash.
+//!
+//! The first stretch of a branch can borrow elements and captured variables. What later states of the branch need from outside is
+//! encoded once, in the fan-out's *frame*.
+//!
+//! rustc checks the user's code in the workflow function, and again in the glue. So that one mistake gives one error, the glue
+//! gets its types through a constant that cannot be evaluated if the function has errors.
 
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::{ToTokens, format_ident, quote, quote_spanned};

@@ -4,6 +4,9 @@
 //! call ends the sequence and opens a state for its outcome. Arms that meet again open a merge. Loops have a
 //! state for their head and one for their exit. An expression with a call in it is taken apart: what is
 //! evaluated before the call goes into temporaries.
+//!
+//! Where only one arm of an `if` continues, the code after the `if` stays in that arm's state. So Rust drops everything where the
+//! plain function does.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,8 @@
 //! Decides which subroutine each call means, and makes an *instance* of it for the types of that call. Afterwards methods
 //! and generic functions are called like any subroutine: by a name alone, with the receiver as the first argument.
 //!
-//! The macro knows no types. It goes by names, and the glue lets rustc check each decision.
+//! The macro knows no types. It goes by names, and the glue lets rustc check each decision. For a method, rustc checks that it
+//! is the one that the direct call reaches.
 
 mod closures;
 mod generics;

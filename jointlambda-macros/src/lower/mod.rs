@@ -1,5 +1,8 @@
 //! Turns the workflow function's body into a machine: states of straight-line glue, joined by calls.
 //!
+//! The workflow function is an ordinary `async fn`, and is emitted as written, so rustc checks every type in it. The glue beside
+//! it is the same code, cut at its calls. The tests compare distributed runs with a *direct call* of that function.
+//!
 //! The passes, in order. Each finishes before the next begins:
 //! 1. macros are parsed into their arguments, [`sugar`] rewrites forms that have another spelling, [`instances`] resolves
 //!    methods and generics, and [`hidden`] and [`items`] make sure that a name means one thing;

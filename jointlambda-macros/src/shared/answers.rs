@@ -273,7 +273,7 @@ const NO_FUNCTION: &str = "is no shared `#[function]`\n\
     help: write `#[jointlambda::function]` above its `async fn`, or `#[function(shared)]` if that is in the module of another workflow";
 const NO_CLOUD: &str = "is no shared cloud\n\
     note: jointlambda reads the clouds at compile time, and a macro cannot read a plain constant of another module\n\
-    help: declare it in a `#[workflow_mod]` module without a workflow, or write `Cloud::aws(\"…\")` here";
+    help: declare it in a `workflow!` or a `#[workflow_mod]` module that has no workflow, or write `Cloud::aws(\"…\")` here";
 
 /// Gives all tokens one span.
 fn moved(mut tree: TokenTree, span: Span) -> TokenTree {

@@ -1,6 +1,9 @@
 //! The chain of macros that collects the answers, and the expansion at both of its ends.
 //!
 //! Each macro is called as `name! { [the next names] state }`, and calls the next with its answer after the state.
+//!
+//! A name without a macro finds a fallback in an outer block, which adds an empty answer. Each answer takes one level of rustc's
+//! `recursion_limit`. rustdoc gets no chain, so that a link has one target.
 
 use std::collections::HashMap;
 
