@@ -277,7 +277,7 @@ impl<'txn> CloudTables<'txn> {
             self.remove_object(key)?;
         }
         let answer = expired.len() + old.len();
-        Ok(Outcome { answer, row_bytes: 0, changed: answer > 0, indexed: false })
+        Ok(Outcome { answer, row_bytes: 0, changed: answer > 0, indexed: 0 })
     }
 
     pub(super) fn put(
@@ -291,7 +291,7 @@ impl<'txn> CloudTables<'txn> {
             self.objects.insert(key.as_str(), bytes)?;
             self.puts.insert(key.as_str(), now)?;
         }
-        Ok(Outcome { answer: (), row_bytes: 0, changed: !there, indexed: false })
+        Ok(Outcome { answer: (), row_bytes: 0, changed: !there, indexed: 0 })
     }
 
     pub(super) fn delete_run(&mut self, of: &Incarnation, which: ObjectsOf) -> Result<Outcome<()>, Refusal> {
@@ -307,7 +307,7 @@ impl<'txn> CloudTables<'txn> {
         for key in &keys {
             self.remove_object(key)?;
         }
-        Ok(Outcome { answer: (), row_bytes: 0, changed: !keys.is_empty(), indexed: false })
+        Ok(Outcome { answer: (), row_bytes: 0, changed: !keys.is_empty(), indexed: 0 })
     }
 
     pub(super) fn extend(&mut self, prefix: &str, period: &Range<Timestamp>) -> Result<Outcome<()>, Refusal> {
@@ -319,7 +319,7 @@ impl<'txn> CloudTables<'txn> {
             let body = self.rows.get(key.as_str())?.map(|stored| body_of(stored.value()));
             self.rows.insert(key.as_str(), encode(&head, &body.unwrap_or_default()).as_slice())?;
         }
-        Ok(Outcome { answer: (), row_bytes: 0, changed: !found.is_empty(), indexed: false })
+        Ok(Outcome { answer: (), row_bytes: 0, changed: !found.is_empty(), indexed: 0 })
     }
 
     pub(super) fn purge(&mut self, run: &RunId, inc: Timestamp) -> Result<Outcome<()>, Refusal> {
@@ -330,7 +330,7 @@ impl<'txn> CloudTables<'txn> {
         for (key, head) in &found {
             self.remove(key, head)?;
         }
-        Ok(Outcome { answer: (), row_bytes: 0, changed: !found.is_empty(), indexed: false })
+        Ok(Outcome { answer: (), row_bytes: 0, changed: !found.is_empty(), indexed: 0 })
     }
 
     fn heads_under(&self, prefix: &str) -> Result<Vec<(RowKey, Head)>, Refusal> {
@@ -370,14 +370,9 @@ impl<'txn> CloudTables<'txn> {
         Ok(())
     }
 
-    fn reindex(
-        &mut self,
-        key: &RowKey,
-        before: Option<Check>,
-        after: Option<Check>,
-    ) -> Result<bool, Refusal> {
+    fn reindex(&mut self, key: &RowKey, before: Option<Check>, after: Option<Check>) -> Result<u64, Refusal> {
         if before == after {
-            return Ok(false);
+            return Ok(0);
         }
         if let Some(before) = before {
             self.index.remove(entry(&before, key.as_str()))?;
@@ -385,7 +380,7 @@ impl<'txn> CloudTables<'txn> {
         if let Some(after) = after {
             self.index.insert(entry(&after, key.as_str()), ())?;
         }
-        Ok(true)
+        Ok(u64::from(before.is_some()) + u64::from(after.is_some()))
     }
 }
 
@@ -400,7 +395,7 @@ pub(super) fn get(
     let slots = state.open_table(names.slots())?;
     let found = read_row(&rows, &slots, key, now)?;
     let row_bytes = found.as_ref().map_or(0, |(head, _)| head.bytes);
-    Ok(Outcome { answer: found.map(|(_, row)| row), row_bytes, changed: false, indexed: false })
+    Ok(Outcome { answer: found.map(|(_, row)| row), row_bytes, changed: false, indexed: 0 })
 }
 
 /// Reads due rows from the run index of a committed state.

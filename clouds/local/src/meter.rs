@@ -105,8 +105,8 @@ counters! {
     table_throttles,
     /// Requests for due rows.
     table_queries,
-    /// Write units billed. Each write counts by the size of the whole row afterwards, and each move in the
-    /// run index counts one unit.
+    /// Write units billed. Each write counts by the size of the whole row afterwards, and each entry that it
+    /// removes from the run index or adds there counts one unit.
     write_units,
     /// Read units billed. Each read counts by the size of the row.
     read_units,
@@ -143,8 +143,8 @@ pub(super) fn count(counter: &AtomicU64, by: u64) {
 
 impl Meter {
     /// Records a write to a row that now has `row_bytes`. Returns its write units.
-    pub(super) fn wrote(&self, prices: &Prices, row_bytes: usize, indexed: bool) -> u64 {
-        let units = units(row_bytes, prices.write_unit_bytes) + u64::from(indexed);
+    pub(super) fn wrote(&self, prices: &Prices, row_bytes: usize, indexed: u64) -> u64 {
+        let units = units(row_bytes, prices.write_unit_bytes) + indexed;
         count(&self.write_units, units);
         self.largest_row_bytes.fetch_max(row_bytes as u64, Relaxed);
         units

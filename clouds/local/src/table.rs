@@ -31,14 +31,15 @@ pub(super) struct Outcome<T> {
     pub(super) row_bytes: usize,
     /// Whether the operation changed anything.
     pub(super) changed: bool,
-    /// Whether the row entered or left the run index.
-    pub(super) indexed: bool,
+    /// How many entries of the run index the operation has removed or added. DynamoDB bills each, so a move takes two units. Source:
+    /// "Provisioned throughput considerations for global secondary indexes" in the guide of DynamoDB.
+    pub(super) indexed: u64,
 }
 
 impl<T> Outcome<T> {
     /// The outcome of an operation that changed nothing in a row of `row_bytes`.
     pub(super) fn unchanged(answer: T, row_bytes: usize) -> Self {
-        Outcome { answer, row_bytes, changed: false, indexed: false }
+        Outcome { answer, row_bytes, changed: false, indexed: 0 }
     }
 }
 
@@ -125,7 +126,7 @@ impl MemoryTable {
             answer: found.map(StoredRow::to_row),
             row_bytes: found.map_or(0, |stored| stored.head.bytes),
             changed: false,
-            indexed: false,
+            indexed: 0,
         }
     }
 
@@ -147,7 +148,7 @@ impl MemoryTable {
         let (slots, numbers) = Default::default();
         let mut stored = StoredRow { head, body: Bytes::new(), slots, numbers };
         stored.fill(self.provider, &arrival);
-        let outcome = self.arrived(&stored, &arrival, true, false);
+        let outcome = self.arrived(&stored, &arrival, true, 0);
         shard.insert(key.clone(), stored);
         Ok(outcome)
     }
@@ -172,7 +173,7 @@ impl MemoryTable {
         Ok(self.arrived(stored, &arrival, !taken, indexed))
     }
 
-    fn arrived(&self, stored: &StoredRow, arrival: &Arrival, fresh: bool, indexed: bool) -> Outcome<Arrived> {
+    fn arrived(&self, stored: &StoredRow, arrival: &Arrival, fresh: bool, indexed: u64) -> Outcome<Arrived> {
         let Head { filled, ok, .. } = stored.head;
         let is_enough = arrival.rule().is_due(Counters { filled, ok });
         let row = (is_enough && row::returned_when_enough(self.provider)).then(|| stored.to_row());
@@ -181,7 +182,7 @@ impl MemoryTable {
         Outcome {
             answer: Arrived { fresh, closed: false, gone: false, filled, ok, number, row },
             row_bytes: stored.head.bytes,
-            changed: fresh || indexed,
+            changed: fresh || indexed > 0,
             indexed,
         }
     }
@@ -297,10 +298,10 @@ impl MemoryTable {
         shard
     }
 
-    /// Moves a row in the run index. Returns whether it had to move.
-    fn reindex(&self, key: &RowKey, before: Option<Check>, after: Option<Check>) -> bool {
+    /// Moves a row in the run index. Returns how many entries it has removed or added.
+    fn reindex(&self, key: &RowKey, before: Option<Check>, after: Option<Check>) -> u64 {
         if before == after {
-            return false;
+            return 0;
         }
         let mut index = self.index();
         if let Some(before) = before {
@@ -309,7 +310,7 @@ impl MemoryTable {
         if let Some(after) = after {
             index.insert((after, key.clone()));
         }
-        true
+        u64::from(before.is_some()) + u64::from(after.is_some())
     }
 
     fn index(&self) -> MutexGuard<'_, BTreeSet<(Check, RowKey)>> {

@@ -135,7 +135,7 @@ impl View {
     }
 
     /// Records a write to a row that now has `row_bytes`.
-    fn wrote(&self, key: &RowKey, row_bytes: usize, indexed: bool) {
+    fn wrote(&self, key: &RowKey, row_bytes: usize, indexed: u64) {
         let cloud = self.cloud();
         let units = cloud.meter.wrote(cloud.provider.prices(), row_bytes, indexed);
         cloud.meter.record_rate(memory::outside(|| cloud.write_rates.wrote(key, units, self.now())));
