@@ -40,10 +40,17 @@ pub fn client<W: Workflow>(settings: &str) -> Result<Client<W>, SettingsError> {
         .cast())
 }
 
-/// Defines the `main` that a platform runs: `jointlambda::serve!(VideoAnalytics, aws);` in
-/// `src/bin/<name>-aws.rs`, with `aliyun` in `src/bin/<name>-aliyun.rs`, and with `server` in
-/// `src/bin/<name>-server.rs`. One program contains all functions on that platform, of a workflow or of an
-/// [application](crate::app!).
+/// Defines the `main` function of the binary that you deploy.
+///
+/// ```text
+/// jointlambda::serve!(Orders, aws);
+/// ```
+///
+/// The first argument is the type of a workflow, or of an application from `app!`. The second argument is `aws` for AWS, `aliyun`
+/// for Alibaba Cloud, or `server` for your own workers with PostgreSQL. It needs the Cargo feature of the same name.
+///
+/// One binary contains all functions for its platform. Put the macro into the folder `src/bin`, in the file `<name>-aws.rs`,
+/// `<name>-aliyun.rs` or `<name>-server.rs`. See also `docs/reference/package.md`.
 #[macro_export]
 macro_rules! serve {
     ($workflow:ty, $provider:ident $(,)?) => {

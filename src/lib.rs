@@ -240,17 +240,7 @@ mod schema;
 pub mod server;
 
 // This stand-in reports which feature is missing. The real macro is in `deployed`.
-/// Defines the `main` function of the binary that you deploy.
-///
-/// ```text
-/// jointlambda::serve!(Orders, aws);
-/// ```
-///
-/// The first argument is the type of a workflow, or of an application from `app!`. The second argument is `aws` for AWS, `aliyun`
-/// for Alibaba Cloud, or `server` for your own workers with PostgreSQL. It needs the Cargo feature of the same name.
-///
-/// One binary contains all functions for its platform. Put the macro into the folder `src/bin`, in the file `<name>-aws.rs`,
-/// `<name>-aliyun.rs` or `<name>-server.rs`. See also `docs/reference/package.md`.
+/// Reports which feature is missing.
 #[cfg(not(feature = "deployed"))]
 #[doc(hidden)]
 #[macro_export]

@@ -182,12 +182,17 @@
 /// code may run more than once, because the function first tries it, usually in a child process. The trial includes the beginning
 /// of a child workflow, and the code after a fan-out over an empty list.
 ///
+/// An invocation of over 12 KB without a `key` must leave room for its run key, about 100 bytes, below the platform's limit for
+/// asynchronous invocations. If the event does not fit even when compressed, it is bad, and you start its run with `run --event`.
+/// Alibaba Cloud can raise that limit from 128 to 256 KiB, but an event just below 128 KiB can still be bad.
+///
 /// With `events(key = customer)`, the function `customer` takes the workflow's parameters by reference, and gets none of your
 /// secrets.
 ///
 /// - If `customer` panics, or returns no run key of 1 to 256 bytes, the event is bad.
 /// - If the run key names a run with the same input, the event counts as a repetition, even if your own service has started that
 ///   run.
+/// - A response with `"postponed": true` has an empty list of runs.
 /// - You can add `key` in any release. An event whose run an earlier release has started is still recognised, at the cost of one
 ///   read for each event.
 /// - `customer` also replaces a sender's `key` that begins with `s3-`, `oss-`, `sqs-`, `smq-`, `sns-`, `eventbridge-` or

@@ -20,6 +20,16 @@ const NAME: &str = "moved_from";
 /// After you move to another table, an entry for the old table lets jointlambda still find the earlier runs. `deploy` prints the
 /// entry, and `build` adds it. See `docs/run/move.md`.
 ///
+/// If both tables are PostgreSQL databases, these rules also apply:
+///
+/// - The new databases may have the same name as the old database.
+/// - A message reaches an old run at once. A message to a series reaches its open run, whichever database has that run. The series
+///   receives each message id only once.
+/// - The new workers start no scheduled run until the old schedule is paused, or until no old worker is running.
+/// - If an operator has paused a rate limit or changed its numbers, the first new workers copy that change from the old database.
+/// - Each new call of a limited function must also pass the limit in the old database, where old calls have priority. If you make
+///   the old database read-only, it runs no more calls, and new calls need to pass only the limit in the new databases.
+///
 /// An entry needs `provider`, `region` and `table`. In the entry of a quorum, `generation` and `lost` describe the whole quorum,
 /// `with` describes the second store and the spare, and the other options describe the first store:
 ///

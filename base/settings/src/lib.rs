@@ -377,6 +377,15 @@ pub struct Section {
     /// With a list of up to 16 URLs, the runs are spread over several databases, called shards. Workers refuse to start if the
     /// number or the order of the shards has changed, or if an empty database has replaced a used shard.
     ///
+    /// With N shards, the recorded start time of a run is on average N² milliseconds too early. jointlambda chooses that time so
+    /// that all rows of the run are on one shard.
+    ///
+    /// One URL may list a primary and its standbys. If a host does not respond within 5 s, a process tries the next host.
+    ///
+    /// A process has one connection pool for each URL, which all its clients and workers share. The pool closes a connection after
+    /// 5 idle seconds, but keeps its last one. An idle function on AWS or Alibaba Cloud is frozen and cannot close its connections,
+    /// so from PostgreSQL 14 on, the server closes them after 30 s.
+    ///
     /// Adding the option to a deployed cloud makes a new version. Before you do that, or change the database's name or the number
     /// of shards, read `docs/run/move.md`.
     #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
@@ -387,6 +396,11 @@ pub struct Section {
     /// The option takes the same forms as `database`, with one URL for each shard. If a process cannot reach this URL, or its
     /// variable is not set, the process logs a warning and polls. If the URL cannot be parsed, the process does not start.
     /// Functions on AWS and Alibaba Cloud never use the URL. See `docs/run/postgres.md#pgbouncer`.
+    ///
+    /// All processes also poll, so a missing notification only causes a delay: up to 0.1 s for a call, and up to 0.4 s for a result,
+    /// or a second with a quorum. Functions on AWS and Alibaba Cloud, calls that a worker runs in a child process, and `start_in`
+    /// send no notifications. With a quorum, no process listens for replies or streams. If PostgreSQL refuses a connection because
+    /// it has too many, the process stops using notifications for a minute.
     #[serde(default, deserialize_with = "database::one_or_list", skip_serializing_if = "Option::is_none")]
     pub listen_database: Option<String>,
     /// One URL that replaces the provider's usual URLs for functions, tables and buckets.

@@ -1,4 +1,4 @@
-//! The HTTP API: start, status, result, send, follow and cancel. Every request is idempotent, and needs a token.
+//! The HTTP API: start, status, result, send, follow and cancel. Every request needs a token. All are idempotent, except cancelling a series.
 
 mod body;
 mod context;

@@ -361,7 +361,7 @@ fn gpu(args: &FunctionArgs, site: &Site<'_>, source: &Source, diagnostics: &mut 
     let help = if with_gpu.is_empty() {
         let with_gpu = Provider::ALL.iter().find(|provider| provider.limits().gpu);
         let example = with_gpu.map(|provider| {
-            let name = provider.id()[..3].to_uppercase();
+            let name = provider.id().to_uppercase();
             format!(", or declare a cloud that has one: `const {name}: Cloud = {};`", example_of(*provider))
         });
         format!("remove `gpu`{}", example.unwrap_or_default())

@@ -1,4 +1,4 @@
-//! The guide's recipe that calls an existing Lambda.
+//! A copy of `examples/samples/aws/existing_lambda.rs`. A test holds the two together.
 
 use aws_sdk_lambda::{Client, error::DisplayErrorContext};
 use jointlambda::prelude::*;

@@ -386,7 +386,11 @@ With a run key, the command waits for the run to end, and prints the result and 
 With a filter, it does not wait. Nor does it wait for a deployed run of a series, whose end may be months
 away. With `--database`, it waits for such a run too, because it runs the functions in its own process.";
 
-const DEFINITION_DETAILS: &str = "The version is the hash of the workflow's definition. The successor table says what can follow each call.";
+const DEFINITION_DETAILS: &str = "\
+The hash names the workflow's definition. Other commands show a version by an id of 8 digits, which also
+covers the tables. If the hash and the tables are those of the last release, a release is in place.
+
+The successor table says what can follow each call.";
 
 /// The command of a workflow. `augment` adds the program's own flags to `run`.
 pub(super) fn command(
@@ -483,7 +487,7 @@ pub(super) fn command(
             "Examples:\n  {name} plan --store runs\n  {name} plan --input input.json --deadline 3s --quantile p95\n  {name} plan --store runs --what-if FUNCTION=CLOUD\n  {name} plan --store runs --budget 0.40/1000 --apply"
         ));
     let show = DefinitionArgs::augment_args(Command::new("definition"))
-        .about("Print the version, clouds, functions and successor table of the workflow")
+        .about("Print the hash, clouds, functions and successor table of the workflow")
         .details(DEFINITION_DETAILS)
         .after_help(format!("Examples:\n  {name} definition\n  {name} definition --json"));
     let about = if definition.doc.is_empty() {

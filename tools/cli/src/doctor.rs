@@ -762,6 +762,8 @@ fn text(findings: &[Finding]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use jointlambda_runtime::client::Status;
+
     use super::*;
     use crate::samples::{self, instance};
     use jointlambda_runtime::InstanceState;

@@ -71,6 +71,11 @@ pub(super) struct UiArgs {
 const DETAILS: &str = "\
 This command needs jointlambda's Cargo feature `ui`.
 
+Open the printed URL, which contains a random token. Another user of the machine can reach the port, but gets
+nothing without the token. Anyone who can read your terminal can read the token. The server accepts only
+`127.0.0.1` and `localhost` in the header `Host`, so another domain that resolves to 127.0.0.1 does not work.
+A request that changes a run also needs the server's own `Origin`, and a CSRF token from the server's forms.
+
 The tab \"All runs\" lists the runs of all workflows together. On AWS and Alibaba Cloud, the list of open runs
 updates by itself unless there are over 10,000. In a large table on PostgreSQL, the filters \"Key begins with\"
 and \"Tags\" are faster than the search box.

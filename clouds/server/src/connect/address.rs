@@ -153,7 +153,9 @@ fn of_settings(address: &str, place: &str, own: &str) -> Result<Vec<Address>, Mi
     if all.iter().any(|one| one.config.get_ssl_mode() != SslMode::Require && !stays_here(&one.config)) {
         return Err(Mistake::new(
             format!("{place} allows connections to another machine without encryption"),
-            format!("remove `sslmode`; in a network of your own, {own} may hold such a URL"),
+            format!(
+                "remove `sslmode`, or others on the network could read your data and the password; in a network of your own, {own} may hold such a URL"
+            ),
         ));
     }
     Ok(all)

@@ -25,7 +25,7 @@ pub(crate) async fn refusal(pool: &Arc<Pool>, workflow: &str) -> Result<Option<M
             format!(
                 "the workers of `{workflow}` in this database have run with a settings file, and this process has none"
             ),
-            format!("start it in the folder of their {FILE}, or give it that file with `--settings` or `Settings::toml`"),
+            format!("start it in the folder of their {FILE}, or give it that file with `--settings` or `Settings::toml`; otherwise its runs would lack the file's stage, deadline and retention"),
         )
     }))
 }

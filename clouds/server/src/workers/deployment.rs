@@ -303,7 +303,10 @@ fn which(clouds: &[CloudSettings], named: Option<&str>) -> Result<usize, Mistake
         }
         _ => Mistake::new(
             "several clouds of the workflow are servers",
-            format!("say with `--cloud` which one this is, of {}", names.join(", ")),
+            format!(
+                "a worker serves one cloud: say with `--cloud` or `Settings::cloud` which one this is, of {}",
+                names.join(", ")
+            ),
         ),
     })
 }

@@ -451,7 +451,7 @@ fn a_secret_is_printed_by_its_own_command_alone() {
     let ran = Project::new().run(&["key"]);
     // A script that stores this output in a variable gets an empty one, and the user sees the help.
     assert_eq!((ran.code, &*ran.stdout), (Some(2), ""));
-    for part in ["cargo jointlambda key new", "Print a new secret", "OLD,NEW"] {
+    for part in ["cargo jointlambda key new", "Print a new signing secret", "OLD,NEW"] {
         assert!(ran.stderr.contains(part), "{}", ran.stderr);
     }
 }
