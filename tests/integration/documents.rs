@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use jointlambda_test_support::generated;
 use serde_json::Value;
 use walkdir::{DirEntry, WalkDir};
 
@@ -71,10 +72,14 @@ fn links_lead_to_pages_and_headings_that_there_are() {
         let folder = Path::new(&document).parent().expect("a file is in a folder");
         let text = prose(&read(&document));
         let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', ' ']).next());
-        for link in links.filter(|link| !link.contains("://")) {
+        // `cargo xtask docs` puts the API documentation beside the book.
+        for link in links.filter(|link| !link.contains("://") && !link.starts_with("../api/")) {
             let (path, heading) = link.split_once('#').unwrap_or((link, ""));
             let page = if path.is_empty() { PathBuf::from(&document) } else { folder.join(path) };
             assert!(workspace().join(&page).exists(), "{document} links to {link}, which is not there");
+            let is_in_book = !document.starts_with("docs/") || !link.starts_with("../../");
+            assert!(is_in_book, "{document} links to {link}, which the built book lacks");
+
             let has_heading =
                 || prose(&read(&page)).lines().any(|line| line.starts_with('#') && anchor(line) == heading);
             assert!(heading.is_empty() || has_heading(), "{document} links to {link}: no such heading");
@@ -92,6 +97,37 @@ fn the_contents_of_the_guide_list_each_page() {
             page == "SUMMARY.md" || contents.contains(&format!("({page})")),
             "docs/SUMMARY.md lacks {page}"
         );
+    }
+}
+
+#[test]
+fn each_part_of_the_guide_keeps_its_size() {
+    const PARTS: [(&str, usize); 7] = [
+        ("Start", 4_000),
+        ("Write workflows", 9_500),
+        ("Deploy", 14_000),
+        ("Operate", 10_000),
+        ("Advanced", 10_500),
+        ("Reference", 12_000),
+        ("Internals", 8_000),
+    ];
+
+    let contents = read("docs/SUMMARY.md");
+    let parts = Vec::from_iter(contents.split("\n# ").skip(1));
+    assert_eq!(parts.len(), PARTS.len());
+
+    for (part, (title, most)) in parts.iter().zip(PARTS) {
+        assert!(part.starts_with(title), "{part}");
+        let pages = part.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        let mut in_all = 0;
+
+        for page in pages {
+            let text = read(Path::new("docs").join(page));
+            let words = if text.starts_with(generated::MARK) { 0 } else { text.split_whitespace().count() };
+            assert!(words <= 2_000 || page.ends_with("benchmarks.md"), "{page} has {words} words");
+            in_all += words;
+        }
+        assert!(in_all <= most, "{title} has {in_all} words, of at most {most}: move facts to their homes");
     }
 }
 
@@ -153,5 +189,34 @@ fn the_page_about_the_paper_shows_a_real_expansion() {
     for (file, text) in [("sequence.rs", "#[workflow]"), ("sequence.snap", "__glue")] {
         let real = read(Path::new("jointlambda-macros/tests/expand").join(file));
         assert_has_excerpt(&real, &block_with("docs/reference/paper.md", text));
+    }
+}
+
+/// The dollar amounts and the decimal numbers in a text.
+fn figures(text: &str) -> Vec<&str> {
+    let words = text.split(|c: char| !c.is_ascii_digit() && !matches!(c, '$' | '.' | ','));
+    let numbers = words.map(|word| word.trim_start_matches(['.', ',']).trim_end_matches(['.', ',']));
+    numbers.filter(|number| number.starts_with('$') || number.contains('.')).collect()
+}
+
+#[test]
+fn the_figures_in_the_readme_are_those_of_the_benchmarks() {
+    let readme = read("README.md");
+    let section = readme.split("\n## ").find(|section| section.starts_with("Speed and cost"));
+    let (amounts, ratios): (Vec<&str>, Vec<&str>) =
+        figures(section.expect("it has the section")).into_iter().partition(|figure| figure.starts_with('$'));
+    assert!(!amounts.is_empty() && !ratios.is_empty(), "only {amounts:?} and {ratios:?} were found");
+
+    let page = read("docs/reference/benchmarks.md");
+    let on_page = figures(&page);
+    for amount in amounts {
+        assert!(on_page.contains(&amount), "the readme has {amount}, which the benchmarks lack");
+    }
+
+    // Such a number could stand anywhere by chance, so only the rows that divide by another engine count.
+    let rows = page.lines().filter(|line| line.contains("÷ Restate") || line.contains("÷ DBOS"));
+    let in_rows = Vec::from_iter(rows.flat_map(figures));
+    for ratio in ratios {
+        assert!(in_rows.contains(&ratio), "the readme has the ratio {ratio}, which the benchmarks lack");
     }
 }

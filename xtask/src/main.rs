@@ -5,6 +5,7 @@
 
 mod command;
 mod commit;
+mod docs;
 mod fuzz;
 mod install;
 mod runner;
@@ -75,8 +76,10 @@ enum Task {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Opens the documentation of the API.
+    /// Builds the guide as a book, with the API documentation beside it.
     Docs,
+    /// Writes the generated pages of the guide again. It needs nextest.
+    References,
     /// Packs each crate as for crates.io, and publishes nothing.
     Package {
         /// Options of `cargo publish`.
@@ -134,7 +137,8 @@ fn run(task: Task) -> Result<()> {
         Task::Bench { arguments } => {
             Command::new("cargo run --release --locked -p jointlambda-bench --").args(arguments).run()
         }
-        Task::Docs => Command::new("cargo doc --open --locked -p jointlambda").run(),
+        Task::Docs => docs::build(),
+        Task::References => docs::write_references(),
         Task::Package { options } => {
             Command::new("cargo publish --workspace --dry-run --no-verify --locked").args(options).run()
         }

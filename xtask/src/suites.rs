@@ -1,6 +1,6 @@
 //! The test suites: what each one tests, which tools it needs, when CI runs it, and its commands.
 
-mod steps;
+pub(crate) mod steps;
 
 use std::{fmt, thread};
 

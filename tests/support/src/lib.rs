@@ -3,6 +3,7 @@
 #[cfg(feature = "postgres")]
 pub mod certificates;
 pub mod emulator;
+pub mod generated;
 pub mod newcomer;
 #[cfg(feature = "postgres")]
 pub mod pgbouncer;

@@ -140,7 +140,15 @@ pub(super) fn crates(sample: Sample) -> Vec<Step> {
         Step::new("the tests", sample.nextest(OTHER_CRATES).env("TRACED_BRANCHES", 10_000)),
         // Here the doctests of `jointlambda` have more features than in the core, and try every fault.
         Step::new("the doctests", sample.doctests(OTHER_CRATES).words("-p jointlambda")),
+        Step::new("the generated references", references(sample)),
     ]
+}
+
+/// The tests that compare the generated pages of the guide with their sources.
+pub(crate) fn references(sample: Sample) -> Command {
+    sample.nextest(
+        "-p cargo-jointlambda -p jointlambda-guide --test package --test references the_reference_of",
+    )
 }
 
 pub(super) fn faults(sample: Sample) -> Vec<Step> {

@@ -49,6 +49,19 @@ const ON_ALIYUN: Home = Home {
     listing: "ListObjects",
 };
 
+/// For each provider, the name of its root and a package that gives this root every output.
+pub(crate) fn with_all_outputs() -> [(&'static str, Project); 2] {
+    let signals = r#""callbacks": { "name": "two-seas-public-callbacks", "memory_mb": 256, "timeout_s": 30 }, "retention_s""#;
+
+    [ON_AWS, ON_ALIYUN].map(|home| {
+        let project = home.with_residents();
+        for program in ["src/aws.json", "src/aliyun.json"] {
+            project.replace(program, "\"retention_s\"", signals);
+        }
+        (home.top, project)
+    })
+}
+
 impl Home {
     /// A workflow with entry points. It has a cloud on each provider, and a third in another region of this provider.
     fn project(self, settings: &str) -> Project {

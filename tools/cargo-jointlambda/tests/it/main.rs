@@ -19,6 +19,7 @@ mod mistakes;
 mod new;
 mod previews;
 mod quorum;
+mod reference;
 mod release;
 mod schema;
 mod secrets;
