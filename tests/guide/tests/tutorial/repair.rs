@@ -34,7 +34,7 @@ fn the_commands_of_the_incident_print_what_it_shows() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_commands_of_the_incident_repair_each_run_once_through_a_kill() {
     let (postgres, count) = (Postgres::start(Disk::Waits), number("REPAIR_RUNS").unwrap_or(200));
-    let settings = format!("clouds.HOME.database = {:?}", postgres.address());
+    let settings = format!("clouds.SERVER.database = {:?}", postgres.address());
     let workers = jointlambda::server::start::<Parcel>(&settings).await.unwrap();
     let client = &jointlambda::client::<Parcel>(&settings).unwrap();
     let each = || stream::iter(0..count).map(|number| number.to_string());
