@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
 """Measures jointlambda beside DBOS and Restate in the shape that users deploy: a client and workers in separate processes.
 
-Installs what is missing. The systems take short turns, each on a fresh store. The page of benchmarks in docs/ says what the
-columns are.
+Installs what is missing. The systems take short turns, each on a fresh store. bench/README.md has the method.
 """
 
 import argparse

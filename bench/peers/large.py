@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures runs with large values beside DBOS in Python: a list that grows, a document that is only carried, and one that is edited.
 
-Installs what is missing. The page of benchmarks in docs/ says what the columns are.
+Installs what is missing. bench/README.md has the method.
 """
 
 import os

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures runs of one limited call beside the queues of DBOS in Python, and a key for which many calls wait.
 
-Installs what is missing. The page of benchmarks in docs/ says what the columns are.
+Installs what is missing. bench/README.md has the method.
 """
 
 import statistics

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures replies beside `send` and `get_event` of DBOS in Python, and then series and streams.
 
-Installs what is missing. The page of benchmarks in docs/ says what the rows are.
+Installs what is missing. bench/README.md has the method.
 """
 
 import statistics

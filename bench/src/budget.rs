@@ -8,7 +8,10 @@ use jointlambda_local::{LocalClouds, virtual_time};
 use jointlambda_runtime::Runtime;
 use jointlambda_testkit::fault::{Faults, Operation, Schedule};
 
-use crate::workflows::{firsts::Firsts, gathered::Gathered, parts::Parts};
+use crate::{
+    markdown,
+    workflows::{firsts::Firsts, gathered::Gathered, parts::Parts},
+};
 
 /// The paper does not give the cost of this part.
 const NOT_GIVEN: &str = "not given";
@@ -29,7 +32,7 @@ type Input = (u64, bool, u64, usize);
 
 const PARTS: [Part; 7] = [
     Part {
-        name: "hop of a sequence",
+        name: "step of a chain",
         paper: "3 W, 2 R",
         without: (1, false, 1, 1),
         with: (101, false, 1, 1),
@@ -50,7 +53,7 @@ const PARTS: [Part; 7] = [
         by: 100,
     },
     Part {
-        name: "branch of one of 10,000",
+        name: "branch of a fan-in of 10,000",
         paper: "5 W, 4 R",
         without: (0, false, 1, 1),
         with: (0, false, 10_000, 1),
@@ -79,33 +82,36 @@ const PARTS: [Part; 7] = [
     },
 ];
 
-/// Prints the table.
-pub(crate) fn table() {
-    println!("| part of a run | the paper | writes | write units | reads |");
-    println!("|---|---|---|---|---|");
+pub(crate) fn table() -> Vec<String> {
+    let mut rows = Vec::new();
     for part in PARTS {
         let (without, with) = (counted::<Parts>(part.without), counted::<Parts>(part.with));
-        row(part.name, part.paper, &without, &with, part.by);
+        rows.push(row(part.name, part.paper, &without, &with, part.by));
     }
+
     for (outputs, bytes) in [("small outputs", 1), ("outputs of 2 KB", 2_000)] {
         let parts = |branches| counted::<Parts>((0, false, branches, bytes));
-        let (none, all) = (parts(0), parts(100));
-        println!("| fan-in of 100, {outputs} | 100 R | in its branches | | {} |", all.reads - none.reads);
+        let reads = parts(100).reads - parts(0).reads;
+        rows.push(format!("| fan-in of 100, {outputs} | 100 R | counted with its branches | | {reads} |"));
     }
+
     let branches = |branches| counted::<Firsts>((1, branches));
-    row("branch of a `first_ok`", NOT_GIVEN, &branches(28), &branches(128), 100);
+    rows.push(row("branch of a `first_ok`", NOT_GIVEN, &branches(28), &branches(128), 100));
     // The same number of branches, each in a fan-in of its own.
-    row("fan-in of a `first_ok`", NOT_GIVEN, &branches(101), &counted::<Firsts>((101, 1)), 100);
-    row("member of a batch of 10", NOT_GIVEN, &counted::<Gathered>(0), &counted::<Gathered>(10), 10);
+    rows.push(row("fan-in of a `first_ok`", NOT_GIVEN, &branches(101), &counted::<Firsts>((101, 1)), 100));
+    rows.push(row("call in a batch of 10", NOT_GIVEN, &counted::<Gathered>(0), &counted::<Gathered>(10), 10));
+
+    markdown::table("| part of a run | the paper | writes | write units | reads |", rows)
 }
 
-/// Prints the difference between two runs, divided by `by`.
-fn row(name: &str, paper: &str, without: &Counted, with: &Counted, by: u64) {
+/// The difference between two runs, divided by `by`.
+fn row(name: &str, paper: &str, without: &Counted, with: &Counted, by: u64) -> String {
     let each = |count: fn(&Counted) -> usize| (count(with) as f64 - count(without) as f64) / by as f64;
     let units = each(|run| run.write_units);
     // If the runs differ by one row, its write units depend on its size.
-    let units = if by == 1 || units < 0.0 { "by its size".to_owned() } else { format!("{units:.2}") };
-    println!("| {name} | {paper} | {:.2} | {units} | {:.2} |", each(|run| run.writes), each(|run| run.reads),);
+    let units =
+        if by == 1 || units < 0.0 { "depends on the row's size".to_owned() } else { format!("{units:.2}") };
+    format!("| {name} | {paper} | {:.2} | {units} | {:.2} |", each(|run| run.writes), each(|run| run.reads))
 }
 
 /// The operations of a run's functions. `write_units` includes the client's writes.

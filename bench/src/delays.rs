@@ -8,7 +8,10 @@ use jointlambda_providers::deployed::{Placement, StateAt};
 use jointlambda_runtime::{definition::Definition, pace::Pace};
 use tokio::time::Instant;
 
-use crate::paper::replay::{self, Call, Script};
+use crate::{
+    markdown,
+    paper::replay::{self, Call, Script},
+};
 
 /// When the runs begin. It is fixed, so that each measurement gives the same result.
 const EPOCH_MS: u64 = 1_000_000;
@@ -117,45 +120,49 @@ struct Times {
     cold: Duration,
     /// The reads that polling adds to a run.
     polls: u64,
-    /// The invocations and the writes that a cold run adds.
-    prewarming: (u64, u64),
 }
 
-/// Prints the table.
-pub(crate) fn table() {
-    println!(
-        "| run | notified | polled | polled ÷ notified | the same at worst, for functions of 10 ms to 3 s | further reads | cold \
-         | cold ÷ warm | the same on average | further invocations, writes | cold ÷ the same on a central orchestrator |"
-    );
-    println!("|---|---|---|---|---|---|---|---|---|---|---|");
+/// The table, and a sentence with the worst case of polling.
+pub(crate) fn table() -> Vec<String> {
+    let rows = [
+        row::<fused::Fused>("four calls on one cloud", &[1; 4]),
+        row::<across::Across>("four calls across two clouds", &[1; 4]),
+        row::<mapped::Mapped>("a map of 32 between two calls", &[1, BRANCHES, 1]),
+    ];
+    let head = "| run | warm | ÷ a client that is notified | further reads | cold | cold ÷ warm | cold ÷ a central orchestrator |";
+    let mut lines = markdown::table(head, rows);
 
-    row::<fused::Fused>("four calls on one cloud", &[1; 4]);
-    row::<across::Across>("four calls across two clouds", &[1; 4]);
-    row::<mapped::Mapped>("a map of 32 between two calls", &[1, BRANCHES, 1]);
+    let worst = worst_of_polling::<fused::Fused>()
+        .max(worst_of_polling::<across::Across>())
+        .max(worst_of_polling::<mapped::Mapped>());
+    lines.push(String::new());
+    lines.push(format!("For functions of 10 ms to 3 s, polling costs a factor of {worst:.2} at worst."));
+    lines
 }
 
 /// `branches` says how often a run calls each function.
-fn row<W: Workflow<Input = u32, Output = u32>>(name: &str, branches: &[u32]) {
-    let Times { notified, polled, cold, polls, prewarming: (invocations, writes) } = measure::<W>(TAKES_MS);
+fn row<W: Workflow<Input = u32, Output = u32>>(name: &str, branches: &[u32]) -> String {
+    let Times { notified, polled, cold, polls } = measure::<W>(TAKES_MS);
     let central = virtual_time(1, replay::cold_run(config::<W>(), script::<W>(branches)));
 
     // A single ratio depends on where the end of the run falls between two polls.
-    let late =
-        (10..=3_000).step_by(10).map(measure::<W>).map(|times| times.polled.div_duration_f64(times.notified));
-    let worst = late.fold(0.0, f64::max);
     let around = Vec::from_iter((TAKES_MS - 10..=TAKES_MS + 10).map(measure::<W>));
     let sum = |time: fn(&Times) -> Duration| around.iter().map(time).sum::<Duration>();
 
-    println!(
-        "| {name} | {} ms | {} ms | {:.2} | {worst:.2} | {polls} | {} ms | {:.2} | {:.2} | {invocations}, {writes} | {:.2} |",
-        notified.as_millis(),
+    format!(
+        "| {name} | {} ms | {:.2} | {polls} | {} ms | {:.2} | {:.2} |",
         polled.as_millis(),
         polled.div_duration_f64(notified),
         cold.as_millis(),
-        cold.div_duration_f64(polled),
         sum(|times| times.cold).div_duration_f64(sum(|times| times.polled)),
         cold.div_duration_f64(central),
-    );
+    )
+}
+
+/// The largest factor by which polling delays a result.
+fn worst_of_polling<W: Workflow<Input = u32, Output = u32>>() -> f64 {
+    let all = (10..=3_000).step_by(10).map(measure::<W>);
+    all.map(|times| times.polled.div_duration_f64(times.notified)).fold(0.0, f64::max)
 }
 
 fn measure<W: Workflow<Input = u32, Output = u32>>(takes_ms: u64) -> Times {
@@ -178,22 +185,13 @@ fn measure<W: Workflow<Input = u32, Output = u32>>(takes_ms: u64) -> Times {
             (took, clouds.meter().since(&before))
         };
 
-        let (cold, of_cold) = run("cold", false).await;
+        let (cold, _) = run("cold", false).await;
         let (polled, of_polled) = run("polled", false).await;
         let (notified, of_notified) = run("notified", true).await;
 
-        let [of_cold, of_polled, of_notified] =
-            [of_cold, of_polled, of_notified].map(|usage| usage.total().expect("there is a cloud"));
-        Times {
-            notified,
-            polled,
-            cold,
-            polls: of_polled.table_gets - of_notified.table_gets,
-            prewarming: (
-                of_cold.invocations - of_polled.invocations,
-                of_cold.table_creates - of_polled.table_creates,
-            ),
-        }
+        let [of_polled, of_notified] =
+            [of_polled, of_notified].map(|usage| usage.total().expect("there is a cloud"));
+        Times { notified, polled, cold, polls: of_polled.table_gets - of_notified.table_gets }
     })
 }
 

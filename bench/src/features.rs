@@ -7,6 +7,8 @@ use jointlambda_local::{Config, Profile, virtual_time};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
+use crate::markdown;
+
 const SIZE: u32 = 30;
 /// When the runs begin. It is fixed, so that each measurement gives the same result.
 const EPOCH_MS: u64 = 1_000_000;
@@ -38,17 +40,17 @@ const FEATURES: [(Feature, &str); 15] = [
     (Feature::Branches, "branches"),
     (Feature::Races, "races against a timer"),
     (Feature::Batches, "calls in batches of 10"),
-    (Feature::Limit, "branches, 5 at once by a limit"),
-    (Feature::Retries, "calls with a second attempt"),
+    (Feature::Limit, "branches with a limit of 5 at once"),
+    (Feature::Retries, "calls that are retried once"),
     (Feature::Deltas, "additions to a value of 300 KB"),
     (Feature::Timers, "precise sleeps of 3 s"),
     (Feature::Signals, "signals"),
     (Feature::Replies, "messages with a reply"),
     (Feature::Handovers, "handovers of a series"),
-    (Feature::Stream, "seconds of a followed stream"),
+    (Feature::Stream, "seconds of a stream that a client reads"),
     (Feature::Children, "children, one after another"),
-    (Feature::Compensations, "compensations that are undone"),
-    (Feature::Redrives, "calls before a redrive"),
+    (Feature::Compensations, "compensations that undo a call"),
+    (Feature::Redrives, "calls before a cancel and a redrive"),
 ];
 
 macro_rules! featured {
@@ -190,21 +192,24 @@ struct Measured {
     usd: f64,
 }
 
-/// Prints the table.
-pub(crate) fn table() {
-    println!(
-        "| {SIZE} and {} … | AWS: time | bill of 1,000 runs | Alibaba Cloud: time | bill of 1,000 runs |",
-        10 * SIZE
-    );
-    println!("|---|---|---|---|---|");
-    for (feature, name) in FEATURES {
-        println!("| {name} | {} | {} |", cells::<aws::Featured>(feature), cells::<aliyun::Featured>(feature));
-    }
+/// Prints the table, and the cost of an idle month.
+pub(crate) fn show() {
+    markdown::print(&table());
 
     let [on_aws, on_aliyun] = [idle_month::<aws::Part>(), idle_month::<aliyun::Part>()];
     println!(
-        "\nThe requests of a month of sweeps without runs cost ${on_aws:.2} on AWS, and ${on_aliyun:.2} on Alibaba Cloud."
+        "The requests of a month of sweeps without runs cost ${on_aws:.2} on AWS, and ${on_aliyun:.2} on Alibaba Cloud."
     );
+}
+
+pub(crate) fn table() -> Vec<String> {
+    let head = format!(
+        "| feature, used {SIZE} times | AWS: time | bill of 1,000 runs | Alibaba Cloud: time | bill of 1,000 runs |"
+    );
+    let rows = FEATURES.map(|(feature, name)| {
+        format!("| {name} | {} | {} |", cells::<aws::Featured>(feature), cells::<aliyun::Featured>(feature))
+    });
+    markdown::table(&head, rows)
 }
 
 fn cells<W: Featured>(feature: Feature) -> String {

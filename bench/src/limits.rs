@@ -8,10 +8,14 @@ use jointlambda_local::{CloudUsage, Config, Profile, virtual_time};
 use tokio::time::{Instant, sleep};
 
 use self::workflow::Loaded;
+use crate::markdown;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// When the runs begin. It is fixed, so that each measurement gives the same result.
 const EPOCH_MS: u64 = 1_000_000;
+/// How many runs start each second, and for how many seconds. The guide shows the short loads.
+pub(crate) const SHORT_LOADS: [(u32, u32); 3] = [(10, 60), (50, 20), (200, 10)];
+const LONG_OVERLOAD: (u32, u32) = (200, 100);
 
 #[jointlambda::workflow_mod]
 mod workflow {
@@ -70,31 +74,34 @@ struct Measured {
     usd: f64,
 }
 
-/// Prints the table.
-pub(crate) fn table() {
-    println!(
-        "| starts a second | distance | served a second | slowest run | instances | ÷ no limit | write units a call | bill ÷ no limit |"
-    );
-    println!("|---|---|---|---|---|---|---|---|");
+/// Prints the table of all loads.
+pub(crate) fn show() {
+    let mut loads = SHORT_LOADS.to_vec();
+    loads.push(LONG_OVERLOAD);
+    markdown::print(&table(&loads));
+}
 
-    for (per_second, seconds) in [(10, 60), (50, 20), (200, 10), (200, 100)] {
+pub(crate) fn table(loads: &[(u32, u32)]) -> Vec<String> {
+    let mut rows = Vec::new();
+    for &(per_second, seconds) in loads {
         for is_far in [false, true] {
             let load = Load { per_second, seconds, is_far };
             let limited = load.measure(true);
             let free = load.measure(false);
 
-            println!(
-                "| {per_second} for {seconds} s | {} | {:.0} | {:.1} s | {} | {:.1} | {:.0} | {:.1} |",
-                if is_far { "40 ms" } else { "at home" },
+            rows.push(format!(
+                "| {per_second} for {seconds} s | {} | {:.0} | {:.1} s | {:.1} | {:.1} |",
+                if is_far { "40 ms" } else { "same cloud" },
                 limited.per_second,
                 limited.slowest.as_secs_f64(),
-                limited.usage.cold_starts,
                 limited.usage.cold_starts as f64 / free.usage.cold_starts as f64,
-                limited.usage.write_units as f64 / f64::from(per_second * seconds),
                 limited.usd / free.usd,
-            );
+            ));
         }
     }
+
+    let head = "| starts a second | distance to the table | calls served a second | slowest run | instances ÷ no limit | bill ÷ no limit |";
+    markdown::table(head, rows)
 }
 
 impl Load {

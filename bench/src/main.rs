@@ -3,8 +3,11 @@
 mod budget;
 mod cost;
 mod delays;
+#[cfg(test)]
+mod documented;
 mod features;
 mod limits;
+mod markdown;
 mod outage;
 mod paper;
 mod services;
@@ -143,16 +146,16 @@ fn main() {
     match args.section {
         Section::Runs => {}
         Section::Budget => {
-            budget::table();
-            return waits::table();
+            markdown::print(&budget::table());
+            return markdown::print(&waits::table());
         }
-        Section::Wide => return wide::table(),
+        Section::Wide => return markdown::print(&wide::table()),
         Section::Cost => return cost::table(),
-        Section::Ways => return ways::table(),
-        Section::Delays => return delays::table(),
+        Section::Ways => return markdown::print(&ways::table(&[32, 128])),
+        Section::Delays => return markdown::print(&delays::table()),
         Section::Values => return values::table(),
-        Section::Limits => return limits::table(),
-        Section::Features => return features::table(),
+        Section::Limits => return limits::show(),
+        Section::Features => return features::show(),
         Section::Outage => return outage::show(&args.svg.unwrap_or_else(|| "outage.svg".into())),
         Section::Paper => return paper::show(&args.svg.unwrap_or_else(|| "paper.svg".into())),
     }

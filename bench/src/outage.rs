@@ -18,14 +18,13 @@ use jointlambda_testkit::fault::Processes;
 use tokio::time::{Instant, sleep};
 
 use self::workflow::Order;
+use crate::markdown::{self, with_commas};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// For how long runs start, and when the cloud is lost, in seconds.
 const ALL_S: u32 = 600;
 const LOST_S: Range<u32> = 150..420;
 const RUNS_PER_SECOND: u32 = 5;
-/// The calls of a run.
-const CALLS: u64 = 4;
 /// The indexes of the clouds. AWS is the home.
 const AWS: usize = 0;
 const ALI: usize = 1;
@@ -71,7 +70,7 @@ impl Rows {
     fn name(self) -> &'static str {
         match self {
             Rows::Placed => "failover alone",
-            Rows::AtHome => "state = \"home\"",
+            Rows::AtHome => "state at home",
             Rows::Quorum => "with a quorum",
         }
     }
@@ -92,22 +91,36 @@ pub(crate) fn show(svg: &Path) {
         LOST_S.start, LOST_S.end
     );
 
-    let without_ali =
-        [Rows::Placed, Rows::AtHome, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, ALI)));
-    print_figures("Alibaba Cloud", &without_ali);
+    let without_ali = outage_of_ali();
+    println!("{}", chart::text("Alibaba Cloud", &without_ali));
+    let without_home = outage_of_home();
+    println!("{}", chart::text("AWS", &without_home));
 
-    let without_home = [Rows::Placed, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, AWS)));
-    print_figures("AWS", &without_home);
+    markdown::print(&table_of(&without_ali, &without_home));
     crate::write_chart(svg, &chart::svg(&without_home));
 }
 
-fn print_figures(lost: &str, all: &[Measured]) {
-    println!("{}", chart::text(lost, all));
-    println!(
-        "| rows | runs ended | starts refused | usual run | in the outage | slowest | writes + reads for a run of {CALLS} calls | a million runs |"
-    );
-    println!("|---|---|---|---|---|---|---|---|");
-    all.iter().for_each(|measured| println!("{}", measured.line()));
+/// The table that [`show`] prints.
+#[cfg(test)]
+pub(crate) fn table() -> Vec<String> {
+    table_of(&outage_of_ali(), &outage_of_home())
+}
+
+fn outage_of_ali() -> [Measured; 3] {
+    [Rows::Placed, Rows::AtHome, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, ALI)))
+}
+
+fn outage_of_home() -> [Measured; 2] {
+    [Rows::Placed, Rows::Quorum].map(|rows| virtual_time(0, measure(rows, AWS)))
+}
+
+fn table_of(without_ali: &[Measured], without_home: &[Measured]) -> Vec<String> {
+    let mut rows: Vec<String> = without_ali.iter().map(|measured| measured.row("Alibaba Cloud")).collect();
+    rows.extend(without_home.iter().map(|measured| measured.row("AWS")));
+
+    let head = "| lost cloud | setup | runs ended | starts refused | median run before the outage \
+                | median run that starts in the outage | slowest run | writes + reads for a run |";
+    markdown::table(head, rows)
 }
 
 impl Measured {
@@ -135,18 +148,27 @@ impl Measured {
         })
     }
 
-    fn line(&self) -> String {
-        let seconds = |time: Option<f64>| time.map_or("none".to_owned(), |time| format!("{time:.2} s"));
-        let [usual, lost] = self.medians().map(seconds);
+    fn row(&self, lost: &str) -> String {
+        let [before, during] = self.medians().map(seconds);
         let [writes, reads] = self.requests();
-        let usd = self.usage.cost().usd() * 1e6 / f64::from(LOST_S.start * RUNS_PER_SECOND);
 
         let all = self.times(0..u32::MAX);
-        let (name, ended, refused) = (self.name, all.len(), self.runs.len() - all.len());
+        let ended = with_commas(all.len() as u64);
+        let refused = with_commas((self.runs.len() - all.len()) as u64);
         let slowest = seconds(all.last().copied());
         format!(
-            "| {name} | {ended} | {refused} | {usual} | {lost} | {slowest} | {writes:.1} + {reads:.1} | ${usd:.2} |"
+            "| {lost} | {} | {ended} | {refused} | {before} | {during} | {slowest} | {writes:.0} + {reads:.0} |",
+            self.name
         )
+    }
+}
+
+/// The time of a run, if there is such a run.
+fn seconds(time: Option<f64>) -> String {
+    match time {
+        Some(time) if time < 10.0 => format!("{time:.2} s"),
+        Some(time) => format!("{time:.0} s"),
+        None => "no run starts".to_owned(),
     }
 }
 

@@ -25,7 +25,10 @@ use monte_carlo::{MonteCarlo, Simulation, chunked};
 use plans::{Ran, Study, Times};
 use replay::Stage;
 
-use crate::services::{Service, Shape};
+use crate::{
+    markdown,
+    services::{Service, Shape},
+};
 
 /// The runs of each system. Workflows with many branches or much computation get fewer.
 const RUNS: usize = 400;
@@ -54,6 +57,10 @@ enum Workload {
     Questions,
     Video(u32),
 }
+
+/// The workloads of the chart, and of the tables in the guide.
+const HEADLINE: [Workload; 4] =
+    [Workload::Chain(10), Workload::MonteCarlo(32), Workload::Questions, Workload::Video(8)];
 
 /// The runs of a workload on each system.
 struct Measured {
@@ -98,15 +105,30 @@ impl Measured {
 pub(crate) fn show(svg: &Path) {
     let light = [1, 2, 5, 10].map(Workload::Chain).into_iter();
     let light = light.chain([2, 8, 32, 128, 256].map(Workload::MonteCarlo)).chain([Workload::Questions]);
-    let all: Vec<Measured> = thread::scope(|scope| {
-        let workloads = light.chain([4, 8].map(Workload::Video));
+    let all = measure_all(light.chain([4, 8].map(Workload::Video)));
+
+    tables::print_runs(&all);
+    for table in comparisons(&all) {
+        markdown::print(&table);
+    }
+    crate::write_chart(svg, &chart::svg(&all));
+}
+
+/// The comparisons that [`show`] prints, for the workloads in the guide.
+#[cfg(test)]
+pub(crate) fn headline_tables() -> Vec<String> {
+    comparisons(&measure_all(HEADLINE.into_iter())).concat()
+}
+
+fn measure_all(workloads: impl Iterator<Item = Workload>) -> Vec<Measured> {
+    thread::scope(|scope| {
         let threads: Vec<_> = workloads.map(|workload| scope.spawn(move || workload.measure())).collect();
         threads.into_iter().map(|thread| thread.join().expect("its runs end")).collect()
-    });
-    tables::print(&all);
-    figures::print(&all);
-    saving::print(&all);
-    crate::write_chart(svg, &chart::svg(&all));
+    })
+}
+
+fn comparisons(all: &[Measured]) -> [Vec<String>; 3] {
+    [saving::table(all), figures::table(all), tables::gains(all)]
 }
 
 /// The runs of one workload.

@@ -5,8 +5,9 @@ use std::{hint::black_box, time::Instant};
 use jointlambda::{Embedded, Travel, Workflow, private::ArgsCheck};
 use serde::{Deserialize, Serialize};
 
-/// The CPU time of a warm step with 1 KB on Lambda, in microseconds, as `bench/peers/lambda/run` has measured it.
-const STEP_ON_LAMBDA_US: f64 = 490.0;
+/// The CPU time of a warm step with 1 KB on Lambda, in microseconds, as `bench/peers/lambda/run` has measured it on the
+/// machine that the guide's benchmarks name.
+const STEP_ON_LAMBDA_US: f64 = 884.0;
 const STEPS: u32 = 5_000;
 const CHECKS: u32 = 50_000;
 

@@ -8,6 +8,7 @@ use jointlambda_local::{CloudUsage, virtual_time};
 use jointlambda_runtime::Ticket;
 
 use self::waiting::Waiting;
+use crate::markdown;
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// How often each run waits. Each wait takes an hour at most.
@@ -63,10 +64,8 @@ mod waiting {
     }
 }
 
-/// Prints the table.
-pub(crate) fn table() {
-    println!("\n| wait | writes | write units | rows read |\n|---|---|---|---|");
-    rows().for_each(|row| println!("{row}"));
+pub(crate) fn table() -> Vec<String> {
+    markdown::table("| wait | writes | write units | rows read |", rows())
 }
 
 fn rows() -> impl Iterator<Item = String> {
@@ -74,9 +73,9 @@ fn rows() -> impl Iterator<Item = String> {
     let ways = [
         ("sleep", "`sleep` of an hour", MINUTE),
         ("precise", "the same, `precise`", MINUTE),
-        ("answer", "answer, some minutes after it was asked for", 10 * MINUTE),
-        ("answer", "answer, within seconds", MINUTE / 10),
-        ("within", "`catch(f(x)).within(…)`, more than a call", MINUTE),
+        ("answer", "a signal that comes after some minutes", 10 * MINUTE),
+        ("answer", "a signal that comes within seconds", MINUTE / 10),
+        ("within", "`catch(f(x)).within(…)`, beyond the same call without `within`", MINUTE),
     ];
     ways.into_iter().map(move |(how, name, answered_every)| {
         let waited = used(how, answered_every);
@@ -116,16 +115,4 @@ fn used(how: &str, answered_every: Duration) -> CloudUsage {
         assert_eq!(client.result(&run).await.expect("it has ended"), TURNS);
         used
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_figures_are_those_that_are_documented() {
-        let documented = include_str!("../../docs/reference/benchmarks.md");
-        let rows: Vec<_> = rows().collect();
-        assert!(rows.iter().all(|row| documented.contains(row)), "benchmarks.md has others: {rows:#?}");
-    }
 }

@@ -8,7 +8,10 @@ use jointlambda_local::{Config, Profile, Usage, virtual_time};
 use jointlambda_providers::Provider;
 use tokio::time::Instant;
 
-use crate::services::{Service, Shape};
+use crate::{
+    markdown,
+    services::{Service, Shape},
+};
 
 /// When the runs begin. It is fixed, so that each measurement gives the same result.
 const EPOCH_MS: u64 = 1_000_000;
@@ -113,53 +116,53 @@ mod chunks {
     }
 }
 
-/// Prints the table.
-pub(crate) fn table() {
-    println!("| workflow | calls run | invocations | writes | write units | a million runs | time |");
-    println!("|---|---|---|---|---|---|---|");
-    let duration = row::<chain::Chain>("chain of 10", "each by an invocation", 0, Fusion::Off);
-    row::<chain::Chain>("", "in one process", 0, Fusion::On);
-    row::<line::Line>("", "`pure`, as one step", 0, Fusion::On);
-    services(&Shape { calls: 10, duration, ..Shape::default() });
+/// The time of a run, and the cost of a million runs: for a chain of ten, and for maps with these numbers of branches.
+pub(crate) fn table(maps: &[u32]) -> Vec<String> {
+    let (fused, _) = row::<chain::Chain>("chain", "jointlambda", 0, Fusion::On);
+    let (unfused, duration) = row::<chain::Chain>("chain", "jointlambda without fusion", 0, Fusion::Off);
+    let (pure, _) = row::<line::Line>("chain", "jointlambda with `pure`", 0, Fusion::On);
 
-    for branches in [32, 128] {
-        let name = format!("map of {branches} between two calls");
-        let duration = row::<map::Map>(&name, "each by an invocation", branches, Fusion::Off);
-        row::<map::Map>("", "in one process, where one follows another", branches, Fusion::On);
-        row::<chunks::Chunked>("", "the same, with `.chunks(8)`", branches, Fusion::On);
-        services(&Shape { calls: branches as u32 + 2, fan_outs: 1, duration, ..Shape::default() });
+    let mut rows = vec![fused, unfused, pure];
+    rows.extend(services("chain", &Shape { calls: 10, duration, ..Shape::default() }));
+
+    for &branches in maps {
+        let name = format!("map of {branches}");
+        let input = u64::from(branches);
+        let (fused, _) = row::<map::Map>(&name, "jointlambda", input, Fusion::On);
+        let (unfused, duration) = row::<map::Map>(&name, "jointlambda without fusion", input, Fusion::Off);
+        let (chunked, _) = row::<chunks::Chunked>(&name, "jointlambda with `.chunks(8)`", input, Fusion::On);
+
+        rows.extend([fused, unfused, chunked]);
+        rows.extend(services(
+            &name,
+            &Shape { calls: branches + 2, fan_outs: 1, duration, ..Shape::default() },
+        ));
     }
+    markdown::table("| run | engine | time | values of a few bytes |", rows)
 }
 
-fn services(shape: &Shape) {
-    for service in Service::ALL {
-        println!("| | by {} | | | | ${:.2} | |", service.name(), service.usd(shape, Provider::AWS.prices()));
-    }
+/// The rows of AWS's orchestrators, whose time is not known.
+fn services(name: &str, shape: &Shape) -> [String; 3] {
+    Service::ALL.map(|service| {
+        format!("| {name} | {} | | ${:.2} |", service.name(), service.usd(shape, Provider::AWS.prices()))
+    })
 }
 
-/// Returns the time of a run.
+/// A row of the table, and the time of its run.
 fn row<W: Workflow<Input = u64, Output = u64>>(
     name: &str,
-    way: &str,
+    engine: &str,
     input: u64,
     fusion: Fusion,
-) -> Duration {
+) -> (String, Duration) {
     // Without latencies no read is given up, so all are counted. With latencies, the run takes realistic
     // time.
     let (usage, _) = second_run::<W>(Profile::NONE, input, fusion);
     let (_, time) = second_run::<W>(Profile::TOKYO, input, fusion);
-    let total = usage.total().expect("there is a cloud");
+
     let items = usage.cost().items;
     let usd: f64 = items.iter().filter(|item| REQUESTS.contains(&item.what)).map(|item| item.usd).sum();
-    println!(
-        "| {name} | {way} | {} | {} | {} | ${:.2} | {} ms |",
-        total.invocations,
-        total.table_creates + total.table_arrives,
-        total.write_units,
-        usd * 1e6,
-        time.as_millis()
-    );
-    time
+    (format!("| {name} | {engine} | {} ms | ${:.2} |", time.as_millis(), usd * 1e6), time)
 }
 
 /// The usage and the duration of the second of two runs. The first one starts the instances.

@@ -6,11 +6,8 @@ use std::fmt::Write as _;
 
 use jointlambda_local::Sample;
 
-use super::{MILLION, Measured, Workload, find};
+use super::{HEADLINE, MILLION, Measured, find};
 use crate::services::Service;
-
-const WORKLOADS: [Workload; 4] =
-    [Workload::Chain(10), Workload::MonteCarlo(32), Workload::Questions, Workload::Video(8)];
 
 /// The size of a panel's plot, and the room around it, in pixels.
 const WIDTH: f64 = 330.0;
@@ -43,7 +40,7 @@ pub(super) fn svg(all: &[Measured]) -> String {
     );
     legend(&mut svg);
 
-    for (workload, at) in WORKLOADS.into_iter().zip(0_u8..) {
+    for (workload, at) in HEADLINE.into_iter().zip(0_u8..) {
         let x = LEFT + f64::from(at % 2) * (LEFT + WIDTH + RIGHT);
         let y = HEAD + TOP + f64::from(at / 2) * (TOP + HEIGHT + BOTTOM);
 

@@ -1,4 +1,4 @@
-//! Prints each figure of the paper's evaluation (arXiv 2505.21899 v3) beside ours, with the paper's placement.
+//! Each figure of the paper's evaluation (arXiv 2505.21899 v3) beside ours, with the paper's placement.
 
 use iot_pipeline::{Chain, IotPipeline, IotPipelineFlags};
 use jointlambda::{Embedded, Options, Workflow};
@@ -8,67 +8,63 @@ use jointlambda_runtime::definition::{CloudIndex, Definition, FunctionDef};
 use monte_carlo::MonteCarlo;
 
 use super::{MILLION, Measured, Workload, at_paper_prices, find, operations, plans::config, simulation};
+use crate::markdown;
 
-/// Prints the table. Each figure is better if it is smaller.
-pub(super) fn print(all: &[Measured]) {
-    println!("\n| figure, less is better | the paper | ours | ours ÷ the paper's |\n|---|---|---|---|");
-
+/// Each figure is better if it is smaller.
+pub(super) fn table(all: &[Measured]) -> Vec<String> {
     let monte_carlo = find(all, Workload::MonteCarlo(32));
-    stores(find(all, Workload::Chain(10)), 50.0, 48.50);
-    stores(monte_carlo, 302.0, 279.05);
-
-    let plain = at_paper_prices(monte_carlo.written(), |_| true);
-    line("Monte Carlo of 32: a million runs at its prices, $", 297.0, plain);
-    let in_chunks = at_paper_prices(monte_carlo.in_chunks.as_ref().expect("it has chunks"), |_| true);
-    line("the same in chunks, beside its cheapest setup: a store on a virtual machine, $", 28.24, in_chunks);
-
-    inside_functions();
-
+    let plain_usd = at_paper_prices(monte_carlo.written(), |_| true);
+    let chunks_usd = at_paper_prices(monte_carlo.in_chunks.as_ref().expect("it has chunks"), |_| true);
     let (extra_ms, extra_usd) = failover();
-    line("a call that fails over: extra time, ms", 78.0, extra_ms);
-    line("the same: extra cost of a million, $", 0.501, extra_usd);
 
-    with_gpu(find(all, Workload::Questions), 1.0 / 3.3);
-    with_gpu(find(all, Workload::Video(8)), 0.57);
+    let mut rows = vec![
+        with_gpu(find(all, Workload::Questions), "0.30"),
+        with_gpu(find(all, Workload::Video(8)), "0.57 to 0.79"),
+        format!(
+            "| Monte Carlo of 32: a million runs, at the paper's prices for tables | $297 | ${plain_usd:.2} |"
+        ),
+        format!("| the same in the cheapest setup | $28.24 | ${chunks_usd:.2} |"),
+        table_operations(find(all, Workload::Chain(10)), 50),
+        table_operations(monte_carlo, 302),
+        format!("| extra time of a call that fails over | 78 ms | {extra_ms:.0} ms |"),
+        format!("| extra cost of a million such calls | $0.50 | ${extra_usd:.2} |"),
+    ];
+    rows.extend(inside_functions());
+    markdown::table("| figure; less is better | the paper | jointlambda |", rows)
 }
 
-fn line(what: &str, theirs: f64, ours: f64) {
-    let [shown_theirs, shown_ours] = [theirs, ours].map(|figure| (figure * 100.0).round() / 100.0);
-    println!("| {what} | {shown_theirs} | {shown_ours} | {:.2} |", ours / theirs);
-}
-
-/// Compares the table operations of a run, and their cost. Ours are billed by size; the paper's are one unit each.
-fn stores(measured: &Measured, their_operations: f64, their_usd: f64) {
-    let (title, sample) = (measured.workload.title(), measured.written());
-    let (writes, reads) = operations(sample);
-    line(&format!("{title}: table operations"), their_operations, writes + reads);
-    let usd = at_paper_prices(sample, |what| what.starts_with("table"));
-    line(&format!("{title}: tables of a million runs at its prices, $"), their_usd, usd);
+/// Compares the number of a run's writes and reads.
+fn table_operations(measured: &Measured, theirs: u32) -> String {
+    let (writes, reads) = operations(measured.written());
+    format!("| {}: table operations | {theirs} | {:.0} |", measured.workload.title(), writes + reads)
 }
 
 /// Compares the time of a workflow with a GPU to that of an orchestrator on AWS, which has none. Ours is a range, which
 /// follows from the two speeds of the GPU.
-fn with_gpu(measured: &Measured, theirs: f64) {
+fn with_gpu(measured: &Measured, theirs: &str) -> String {
     let p95 = |sample: &Sample| sample.quantile_ms(0.95) as f64;
     let ours = [measured.with_fast_gpu.as_ref().expect("it has a GPU"), measured.written()];
     let [least, most] = ours.map(|ours| p95(ours) / p95(&measured.central_on_aws));
 
-    println!(
-        "| {}, with a GPU: p95 ÷ that of an orchestrator on AWS | {theirs:.2} | {least:.2} to {most:.2} | {:.2} to {:.2} |",
-        measured.workload.title(),
-        least / theirs,
-        most / theirs
-    );
+    format!(
+        "| {}: time with a GPU ÷ that of a central orchestrator | {theirs} | {least:.2} to {most:.2} |",
+        measured.workload.title()
+    )
 }
 
 /// Compares how long functions that do nothing run: the time of the protocol.
-fn inside_functions() {
+fn inside_functions() -> [String; 3] {
     let chain = IotPipelineFlags { length: 10, reading: None }.try_into().expect("it is valid");
-    line("a call of a chain: time of the protocol, ms", 64.0, busy_ms::<IotPipeline>(chain, "record_aws"));
-    let map = |function| busy_ms::<MonteCarlo>(simulation(32), function);
-    line("a function that starts 32 branches: the same, ms", 100.0, map("data_map"));
-    // Its Figure 17 probably has 52 ms of checkpoints, and 22 ms of coordination.
-    line("a branch of a fan-in: the same, ms", 52.0 + 22.0, map("data_process"));
+    let call_ms = busy_ms::<IotPipeline>(chain, "record_aws");
+    let start_ms = busy_ms::<MonteCarlo>(simulation(32), "data_map");
+    let branch_ms = busy_ms::<MonteCarlo>(simulation(32), "data_process");
+
+    [
+        format!("| overhead of a call in a chain | 64 ms | {call_ms:.0} ms |"),
+        format!("| overhead of a function that starts 32 branches | 100 ms | {start_ms:.0} ms |"),
+        // Its Figure 17 probably has 52 ms of checkpoints, and 22 ms of coordination.
+        format!("| overhead of a branch | 74 ms | {branch_ms:.0} ms |"),
+    ]
 }
 
 /// The mean time of a function's executions in a run on warm instances, in milliseconds.

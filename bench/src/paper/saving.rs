@@ -4,7 +4,7 @@ use jointlambda_local::Sample;
 use jointlambda_providers::Provider;
 
 use super::{MILLION, Measured, PAPER_PRICES, Workload, at_paper_prices, find, operations};
-use crate::{cost::Role, services::Service};
+use crate::{cost::Role, markdown, services::Service};
 
 /// A workflow in the paper's Figures 12 and 13. Amounts are in USD for a million runs.
 struct Published {
@@ -49,51 +49,53 @@ impl Published {
     }
 }
 
-pub(super) fn print(all: &[Measured]) {
+pub(super) fn table(all: &[Measured]) -> Vec<String> {
     let row = |what: &str, cell: &dyn Fn(&Published, &Measured) -> String| {
         let cells = PUBLISHED.each_ref().map(|published| cell(published, find(all, published.workload)));
-        println!("| {what} | {} |", cells.join(" | "));
+        format!("| {what} | {} |", cells.join(" | "))
     };
     let ratio = |what: &str, of: &dyn Fn(&Published, &Measured) -> f64| {
-        row(what, &|published, measured| format!("{:.2}", of(published, measured)));
+        row(what, &|published, measured| format!("{:.2}", of(published, measured)))
     };
     let today = |ours: &Sample, measured: &Measured| ours.usd() * MILLION / measured.by(Service::Standard);
 
-    println!();
-    row("cost ÷ that of Step Functions", &|published, _| published.workload.title());
-    println!("|---|---|---|");
-
-    ratio("the paper, from its Figures 12 and 13", &|published, _| published.own / published.step_functions);
-    ratio(
-        "its bill with our table operations, at one unit each as it counts them",
-        &|published, measured| {
-            let (writes, reads) = operations(measured.written());
-            published.with_tables(at_one_unit_each(writes, reads))
-        },
-    );
-    ratio("the same in billed units, and with the object of a run's input", &|published, measured| {
-        let tables = at_paper_prices(measured.written(), |what| what.starts_with("table"));
-        published.with_tables(tables + Provider::AWS.prices().object_puts_per_million)
-    });
-
-    ratio("ours today, on AWS alone", &|_, measured| today(measured.on_aws(), measured));
-    ratio("ours today, planned without a GPU", &|_, measured| {
-        today(measured.planned_without_gpu(), measured)
-    });
-    row("ours today, with a GPU in whole seconds", &|_, measured| {
-        let fast = measured.with_fast_gpu.as_ref().expect("it has a GPU");
-        let mut ends =
-            [fast, measured.written()].map(|ours| format!("{:.2}", today(ours, measured))).to_vec();
-        ends.dedup();
-        ends.join(" to ")
-    });
-
+    let mut rows = vec![
+        ratio("the paper", &|published, _| published.own / published.step_functions),
+        ratio(
+            "the paper's bill with jointlambda's table operations, at one unit each",
+            &|published, measured| {
+                let (writes, reads) = operations(measured.written());
+                published.with_tables(at_one_unit_each(writes, reads))
+            },
+        ),
+        ratio("the same in the units that the clouds bill", &|published, measured| {
+            let tables = at_paper_prices(measured.written(), |what| what.starts_with("table"));
+            // The input of a run is stored as an object.
+            published.with_tables(tables + Provider::AWS.prices().object_puts_per_million)
+        }),
+        ratio("jointlambda on AWS alone", &|_, measured| today(measured.on_aws(), measured)),
+        ratio("jointlambda as planned, without a GPU", &|_, measured| {
+            today(measured.planned_without_gpu(), measured)
+        }),
+        row("jointlambda with a GPU on Alibaba Cloud", &|_, measured| {
+            let fast = measured.with_fast_gpu.as_ref().expect("it has a GPU");
+            let mut ends =
+                [fast, measured.written()].map(|ours| format!("{:.2}", today(ours, measured))).to_vec();
+            ends.dedup();
+            ends.join(" to ")
+        }),
+    ];
     for service in [Service::Express, Service::Durable] {
-        ratio(service.name(), &|_, measured| measured.by(service) / measured.by(Service::Standard));
+        rows.push(ratio(service.name(), &|_, measured| {
+            measured.by(service) / measured.by(Service::Standard)
+        }));
     }
-    row("Step Functions today, for a million runs", &|_, measured| {
+    rows.push(row("the divisor today: a million runs on Step Functions", &|_, measured| {
         format!("${:.2}", measured.by(Service::Standard))
-    });
+    }));
+
+    let head = row("cost ÷ that of Step Functions", &|published, _| published.workload.title());
+    markdown::table(&head, rows)
 }
 
 fn at_one_unit_each(writes: f64, reads: f64) -> f64 {

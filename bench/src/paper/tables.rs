@@ -1,14 +1,14 @@
-//! Prints the runs of each workload on each system, and what planning gains.
+//! The runs of each workload on each system, and what planning gains.
 
 use jointlambda_local::Sample;
 
 use super::{MILLION, Measured, at_paper_prices, operations, plans::Off};
+use crate::markdown;
 
-/// Prints both tables.
-pub(super) fn print(all: &[Measured]) {
-    gains(all);
+/// Prints the runs, and the errors of their predictions.
+pub(super) fn print_runs(all: &[Measured]) {
     println!(
-        "\n| workflow | by | p50 | p95 | mean | a million runs | at the paper's prices | writes, reads | bytes across | \
+        "| workflow | by | p50 | p95 | mean | a million runs | at the paper's prices | writes, reads | bytes across | \
          error of the prediction: mean, p95, price |\n|---|---|---|---|---|---|---|---|---|---|"
     );
     for Measured { workload, unfused, plans, in_chunks, central_on_aws, .. } in all {
@@ -21,22 +21,22 @@ pub(super) fn print(all: &[Measured]) {
     let Off { mean_time, p95, price } = errors.fold(Off::default(), Off::or);
     let [mean_time, p95, price] = [mean_time, p95, price].map(|off| off.abs() * 100.0);
     println!(
-        "\nPredictions are off by up to {mean_time:.1} % (mean time), {p95:.1} % (p95) and {price:.1} % (price)."
+        "\nPredictions are off by up to {mean_time:.1} % (mean time), {p95:.1} % (p95) and {price:.1} % (price).\n"
     );
 }
 
-/// Prints the planned runs as a fraction of other systems' runs.
-fn gains(all: &[Measured]) {
-    println!("| workflow | planned | against the paper's placement | against AWS alone |\n|---|---|---|---|");
+/// The planned runs as a fraction of other systems' runs.
+pub(super) fn gains(all: &[Measured]) -> Vec<String> {
+    let mut rows = Vec::new();
     for Measured { workload, plans, .. } in all {
         let [written, planned, .., on_aws] = &plans[..] else { panic!("there are several plans") };
         let (mean_ms, usd) = (planned.sample.mean_ms(), planned.sample.usd());
         let others = [&written.sample, &on_aws.sample];
         let [written, on_aws] = others
-            .map(|other| format!("{:.2} time, {:.2} money", mean_ms / other.mean_ms(), usd / other.usd()));
-        let (title, usd) = (workload.title(), usd * MILLION);
-        println!("| {title} | {mean_ms:.0} ms, ${usd:.2} | {written} | {on_aws} |");
+            .map(|other| format!("{:.2} time, {:.2} cost", mean_ms / other.mean_ms(), usd / other.usd()));
+        rows.push(format!("| {} | {written} | {on_aws} |", workload.title()));
     }
+    markdown::table("| workflow | the plan ÷ the paper's placement | the plan ÷ AWS alone |", rows)
 }
 
 fn line(title: &str, by: &str, sample: &Sample, off: Option<Off>) {

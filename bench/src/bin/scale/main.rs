@@ -2,6 +2,8 @@
 //!
 //! This is a binary of its own, because counting the heap would slow the benchmarks in real time.
 
+#[path = "../../markdown.rs"]
+mod markdown;
 mod reads;
 mod workflows;
 
@@ -66,14 +68,18 @@ const THROTTLED: [Throttled; 4] = [
 ];
 
 fn main() {
-    println!("| what | figure |\n|---|---|");
-    other_rows().for_each(|row| println!("{row}"));
+    markdown::print(&other_table());
+    markdown::print(&throttled_table());
+}
 
-    println!(
-        "\n| quota | branches | time | time ÷ the time that the quota allows | executions of each call |"
-    );
-    println!("|---|---|---|---|---|");
-    THROTTLED.iter().for_each(|throttled| println!("{}", throttled.row()));
+fn throttled_table() -> Vec<String> {
+    let head =
+        "| quota | branches | time | time ÷ the time that the quota allows | executions of each call |";
+    markdown::table(head, THROTTLED.iter().map(Throttled::row))
+}
+
+fn other_table() -> Vec<String> {
+    markdown::table("| what | figure |", other_rows())
 }
 
 fn other_rows() -> impl Iterator<Item = String> {
@@ -89,7 +95,7 @@ impl Throttled {
     fn row(&self) -> String {
         let Throttled { name, branches, call_s, allowed_s, .. } = *self;
         let clouds = (self.quota)(Conditions::default().latencies());
-        let what = format!("{},000 of {call_s} s", branches / 1_000);
+        let what = format!("{} of {call_s} s", markdown::with_commas(branches));
 
         match clouds.run::<Wide>((branches, call_s)) {
             Ok(sum) => assert_eq!(sum, (0..branches).sum::<u64>()),
@@ -136,8 +142,7 @@ mod tests {
     /// This is the only test here, because another thread would disturb the count of the heap.
     #[test]
     fn the_figures_are_those_that_are_documented() {
-        let documented = include_str!("../../../../docs/reference/benchmarks.md");
-        let rows: Vec<_> = other_rows().chain(THROTTLED.iter().map(Throttled::row)).collect();
-        assert!(rows.iter().all(|row| documented.contains(row)), "benchmarks.md has others: {rows:#?}");
+        markdown::assert_documented(markdown::README, &other_table());
+        markdown::assert_documented(markdown::GUIDE, &throttled_table());
     }
 }
