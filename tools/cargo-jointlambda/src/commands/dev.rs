@@ -32,7 +32,10 @@ use self::{
 };
 use super::args::DevArgs;
 use crate::{
-    package::{project, settings_file},
+    package::{
+        project,
+        settings_file::{self, SettingsFile},
+    },
     release::emulators::{
         Memory,
         clouds::{self, Clouds},
@@ -56,6 +59,13 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Trouble> {
     let project = project::find(&deployment.compile)?;
     if let Some(action) = &args.action {
         return control::send(&folder::path_for(&project)?, action);
+    }
+
+    // Other mistakes in the settings only wait for an edit. A misspelt stage needs another command.
+    if deployment.settings.stage.is_some()
+        && let Ok(file) = SettingsFile::read_alone(&project, &deployment.settings)
+    {
+        file.require_file()?;
     }
 
     let began = Instant::now();
@@ -123,8 +133,9 @@ fn release_after_each_edit(releaser: &mut Releaser<'_>, ui: &mut Ui, began: Inst
         let has_changed = watch.has_changed();
         let pause = WATCH.max(check_began.elapsed() * PAUSE_PER_CHECK);
 
-        if has_changed {
-            // An editor or git may still be writing other files, so the release begins when a check finds nothing new.
+        if has_changed && (has_failed || !is_first) {
+            // An editor or git may still be writing other files, so the release begins when a check finds nothing new. The first
+            // release does not wait: until a build has named the sources, any file counts, even one that never stops changing.
             is_due = true;
         } else if is_due && let Some(home) = releaser.lost_home() {
             if !std::mem::replace(&mut has_said_why_it_waits, true) {

@@ -36,6 +36,13 @@ fn refusal(project: &Project, args: &[&str]) -> String {
 }
 
 #[test]
+fn dev_refuses_a_stage_without_a_file_before_it_installs_anything() {
+    let ran = Project::new().run(&["dev", "--stage", "stagign", "--port", "0"]);
+    assert!(ran.error().contains("jointlambda.stagign.toml does not exist"), "{ran:?}");
+    assert!(ran.stderr.contains("init --stage stagign") && !ran.stderr.contains("ministack"), "{ran:?}");
+}
+
+#[test]
 fn a_stage_has_its_functions_its_stores_and_its_state_at_its_own_places() {
     let project = on_both();
     project.init(&SWAP);

@@ -154,9 +154,12 @@ impl Sources {
         }
     }
 
-    /// Whether a path belongs to a target folder: to this build's, or to another one, which cargo has tagged as a cache.
+    /// Whether a path belongs to a target folder: to this build's, or to another one, which cargo has marked.
+    ///
+    /// Cargo tags the folder as a cache only if it has created the folder itself.
     fn is_built(&self, path: &Path) -> bool {
-        self.target_paths.iter().any(|target| path.starts_with(target)) || path.join("CACHEDIR.TAG").exists()
+        self.target_paths.iter().any(|target| path.starts_with(target))
+            || ["CACHEDIR.TAG", ".rustc_info.json"].iter().any(|mark| path.join(mark).exists())
     }
 }
 

@@ -70,6 +70,16 @@ fn write(path: PathBuf, text: &str) {
 }
 
 #[test]
+fn the_target_folder_of_a_path_dependency_is_not_watched() {
+    for mark in ["CACHEDIR.TAG", ".rustc_info.json"] {
+        let mut packages = Packages::new();
+        assert!(!packages.notices(&format!("other/dep/target/{mark}"), ""), "{mark}");
+        assert!(!packages.notices("other/dep/target/debug/output", ""), "{mark}");
+        assert!(packages.notices("other/dep/notes.txt", ""));
+    }
+}
+
+#[test]
 fn the_included_files_are_watched() {
     let mut packages = Packages::new();
     packages.write("app/templates/mail.txt", "");
