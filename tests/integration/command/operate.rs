@@ -206,6 +206,7 @@ fn runs_are_listed_the_open_ones_or_all() {
     assert_eq!(run(WORD_COUNT, &stored(&store, "fails", &bad_page("panic", &file))).code, Some(2));
     assert_eq!(run(WORD_COUNT, &stored(&store, "returns", &pages(1, 0))).code, Some(0));
     assert_eq!(list(&[]).stdout, "no run is open; `--all` lists those that have ended too\n");
+    assert!(list(&["--status", "failed", "--prefix", "returns"]).stdout.contains("`--status err`"));
     Running::held_in("clean", &stored(&store, "stops", &pages(2, 0))).kill();
 
     let open = list(&[]);

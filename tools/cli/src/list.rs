@@ -67,10 +67,13 @@ pub(super) fn list(args: &ListArgs, all: &[Cli]) -> Result<ExitCode, Trouble> {
     }
     list.cut(args.limit);
 
+    let is_empty = list.runs.is_empty() && list.unreadable == 0;
     let text = if args.json {
         json::document(super::name_of(all), Object { unreached: &unreached, ..Object::of(&list, &details)? })?
-    } else if list.runs.is_empty() && list.unreadable == 0 && !unreached.is_empty() {
+    } else if is_empty && !unreached.is_empty() {
         "the workflows that can be read have no such runs\n".to_owned()
+    } else if is_empty && filter.conditions == [Condition::Failed] {
+        "no such run has failed; `--status err` lists those that returned an `Err`\n".to_owned()
     } else {
         // Only a terminal has a width. A file or a pipe gets whole lines.
         let width = console::Term::stdout().size_checked().map_or(usize::MAX, |(_, columns)| columns.into());
@@ -162,7 +165,7 @@ fn table(list: &RunList, details: &Details, which: Which, now: Timestamp, width:
     if list.runs.is_empty() && list.unreadable == 0 {
         let none = match which {
             Which::Open => "no run is open; `--all` lists those that have ended too\n",
-            _ => "there are no runs\n",
+            _ => "there are no such runs\n",
         };
         return none.to_owned();
     }
