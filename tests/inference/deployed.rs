@@ -42,7 +42,7 @@ async fn on_workers<W: Workflow<Input: Clone, Output = Result<T>>, T: PartialEq 
         worker.envs(lacks.iter().map(|name| (name, "/missing"))).spawn().unwrap()
     };
     let _light = worker(false);
-    let settings = format!("clouds.AWS.database = '{}'\nclouds.ALIYUN.same_as = 'AWS'", server.address());
+    let settings = format!("clouds.AWS.database = '{}'\nclouds.ALI.same_as = 'AWS'", server.address());
     let client = jointlambda::client::<W>(&settings).unwrap();
     let run =
         eventually("the worker to create the tables", async || client.start("one", input.clone()).await)
@@ -77,7 +77,7 @@ pub(crate) async fn on_clouds<W: Workflow<Input: Clone, Output = Result<T>>, T: 
         let step = steps.iter().find(|step| step.node == with_model::<W>()).unwrap();
         matches!(&step.state, InstanceState::Committed { on, .. } if on == cloud)
     };
-    assert!(commits_on("ALIYUN", "first").await);
+    assert!(commits_on("ALI", "first").await);
     clouds.gates.to_functions.shut();
     assert!(commits_on("AWS", "failed over").await);
 }

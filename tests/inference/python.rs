@@ -70,7 +70,7 @@ async fn answers_equal_those_of_python_alone_also_when_a_worker_is_killed() {
         Program::spawn(worker.env_remove("PYTHONPATH"))
     };
     let mut first = worker();
-    let settings = format!("clouds.AWS.database = '{}'\nclouds.ALIYUN.same_as = 'AWS'", server.address());
+    let settings = format!("clouds.AWS.database = '{}'\nclouds.ALI.same_as = 'AWS'", server.address());
     let client = jointlambda::client::<QuestionAnswering>(&settings).unwrap();
     let run = eventually("the tables", async || client.start("key", request.clone()).await).await;
     let children = children_of(first.id());

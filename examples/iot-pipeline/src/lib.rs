@@ -59,7 +59,7 @@ mod workflow {
     use super::*;
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Records a reading at every stage of a chain, on the clouds in turn.
     #[workflow]
@@ -75,7 +75,7 @@ mod workflow {
     ///
     /// # Errors
     /// The reading is damaged.
-    #[function(on = [AWS, ALIYUN], memory = 512)]
+    #[function(on = [AWS, ALI], memory = 512)]
     pub async fn record_aws(mut reading: Reading) -> Result<Reading> {
         reading.verify()?;
         reading.samples = filter::median(&reading.samples);
@@ -86,7 +86,7 @@ mod workflow {
     ///
     /// # Errors
     /// The reading is damaged.
-    #[function(on = [ALIYUN, AWS], memory = 512)]
+    #[function(on = [ALI, AWS], memory = 512)]
     pub async fn record_ali(mut reading: Reading) -> Result<Reading> {
         reading.verify()?;
         reading.samples = filter::smooth(&reading.samples);

@@ -7,7 +7,7 @@ use crate::{Count, Estimate, Simulation, Task};
 
 jointlambda::workflow! {
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Estimates π, with several branches in each process.
     #[workflow]
@@ -17,13 +17,13 @@ jointlambda::workflow! {
         data_aggregation(counts).await
     }
 
-    #[function(on = [AWS, ALIYUN], memory = 1024)]
+    #[function(on = [AWS, ALI], memory = 1024)]
     pub async fn data_map(simulation: Simulation) -> Result<Vec<Task>> { simulation.tasks() }
 
     // The branches of a chunk share the processors, which grow with the memory. A new AWS account allows no more.
-    #[function(on = [AWS, ALIYUN], failover = [ALIYUN], memory = 3008)]
+    #[function(on = [AWS, ALI], failover = [ALI], memory = 3008)]
     pub async fn data_process(task: Task) -> Count { task.throw() }
 
-    #[function(on = [AWS, ALIYUN], failover = [ALIYUN], memory = 512)]
+    #[function(on = [AWS, ALI], failover = [ALI], memory = 512)]
     pub async fn data_aggregation(counts: Vec<Count>) -> Result<Estimate> { Estimate::of(&counts) }
 }

@@ -101,7 +101,7 @@ async fn branches_on_another_cloud_give_the_same_estimate() {
         let distributed = clouds.run("key", simulation.clone()).await.unwrap();
         assert_eq!(distributed, monte_carlo(simulation).await, "{branches} branches");
         let usage = clouds.clouds().meter();
-        assert_eq!(usage.clouds[1].cloud, "ALIYUN");
+        assert_eq!(usage.clouds[1].cloud, "ALI");
         assert!(usage.clouds[1].deliveries >= u64::from(branches));
     }
 }

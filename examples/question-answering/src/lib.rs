@@ -102,7 +102,7 @@ mod workflow {
     use super::*;
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Answers questions from documents.
     #[workflow]
@@ -116,14 +116,14 @@ mod workflow {
     ///
     /// # Errors
     /// There are no questions or no documents, or one of them has no words.
-    #[function(on = [AWS, ALIYUN], memory = 512)]
+    #[function(on = [AWS, ALI], memory = 512)]
     pub async fn document_sort(request: Request) -> Result<Sorted> {
         request.check()?;
         Ok(sort(request))
     }
 
     /// Reads the documents and answers each question.
-    #[function(on = [ALIYUN, AWS], failover = [AWS], memory = 3008)]
+    #[function(on = [ALI, AWS], failover = [AWS], memory = 3008)]
     pub async fn answer(sorted: Sorted) -> Vec<Answer> {
         let Sorted { questions, documents } = sorted;
         let answer = |Ranking { question, documents: ranked }| {

@@ -12,7 +12,7 @@ mod workflow {
     use super::*;
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Answers questions from documents.
     #[workflow]
@@ -25,7 +25,7 @@ mod workflow {
     ///
     /// # Errors
     /// There are no questions or no documents, or one of them has no words.
-    #[function(on = [AWS, ALIYUN], memory = 512)]
+    #[function(on = [AWS, ALI], memory = 512)]
     pub async fn document_sort(request: Request) -> Result<Vec<Reading>> {
         request.check()?;
         Ok(passages::retrieve(request))
@@ -33,7 +33,7 @@ mod workflow {
 
     /// Answers questions of any runs.
     // The timeout includes the first download of the model.
-    #[function(on = [ALIYUN, AWS], failover = [AWS], memory = 3008, timeout = "10m", batch(size = 8, wait = "5ms"))]
+    #[function(on = [ALI, AWS], failover = [AWS], memory = 3008, timeout = "10m", batch(size = 8, wait = "5ms"))]
     pub async fn answer(readings: Vec<Reading>) -> Vec<Result<Answer>> {
         let count = readings.len();
         let answers = async {

@@ -12,7 +12,7 @@ mod workflow {
     };
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     static READER: Python = Python::module("reader");
 
@@ -27,7 +27,7 @@ mod workflow {
     ///
     /// # Errors
     /// There are no questions or no documents, or one of them has no words.
-    #[function(on = [AWS, ALIYUN], memory = 512)]
+    #[function(on = [AWS, ALI], memory = 512)]
     pub async fn document_sort(request: Request) -> Result<Vec<Reading>> {
         request.check()?;
         Ok(retrieve(request))
@@ -38,7 +38,7 @@ mod workflow {
     /// # Errors
     /// Python has raised an exception.
     // The timeout includes the first download of the model.
-    #[function(python = READER, on = [ALIYUN, AWS], failover = [AWS], memory = 3008, timeout = "10m")]
+    #[function(python = READER, on = [ALI, AWS], failover = [AWS], memory = 3008, timeout = "10m")]
     pub async fn answer(reading: Reading) -> Result<Answer> {
         READER.call("answer", (reading.question, reading.passages)).await
     }

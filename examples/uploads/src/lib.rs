@@ -16,7 +16,7 @@ mod workflow {
     use super::*;
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Says what is seen in an uploaded clip.
     #[workflow(home = AWS, events)]

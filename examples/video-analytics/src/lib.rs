@@ -191,7 +191,7 @@ mod workflow {
     use super::{Chunk, Clip, Features, Frames, Gray, Model, Movie, Part, Picture, Report, spread, view};
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Says what is seen in a clip.
     #[workflow]
@@ -209,7 +209,7 @@ mod workflow {
     ///
     /// # Errors
     /// The clip is no AVI file with Motion JPEG video, or has fewer frames than chunks.
-    #[function(on = [AWS, ALIYUN], memory = 2048, shared)]
+    #[function(on = [AWS, ALI], memory = 2048, shared)]
     pub async fn split(clip: Clip) -> Result<Vec<Chunk>> {
         let movie = Movie::read(&clip.file).map_err(|error| error.context("failed to read the clip"))?;
         let parts = Part::cut(movie.frames.len(), clip.chunks, |frame| {
@@ -223,7 +223,7 @@ mod workflow {
     ///
     /// # Errors
     /// One of them is no JPEG picture.
-    #[function(on = [AWS, ALIYUN], memory = 512, pure, shared)]
+    #[function(on = [AWS, ALI], memory = 512, pure, shared)]
     pub async fn extract(chunk: Chunk) -> Result<Frames> {
         let Chunk { part, frames } = chunk;
         let picked = spread(frames.len(), Frames::SAMPLED);
@@ -240,7 +240,7 @@ mod workflow {
     ///
     /// # Errors
     /// A picture has an incomplete row.
-    #[function(on = [AWS, ALIYUN], memory = 2048, pure, shared)]
+    #[function(on = [AWS, ALI], memory = 2048, pure, shared)]
     pub async fn image_process(frames: Frames) -> Result<Features> {
         let Frames { part, pictures } = frames;
         let frames = pictures.len() as u32;
@@ -256,7 +256,7 @@ mod workflow {
     ///
     /// # Errors
     /// The example's own model is damaged.
-    #[function(on = [ALIYUN, AWS], failover = [AWS], memory = 3008, shared)]
+    #[function(on = [ALI, AWS], failover = [AWS], memory = 3008, shared)]
     pub async fn recognise(features: Vec<Features>) -> Result<Report> {
         let model = Model::shipped()?;
         Ok(Report { chunks: features.iter().map(|features| view(&model, features)).collect() })

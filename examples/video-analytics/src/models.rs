@@ -57,7 +57,7 @@ mod workflow {
     use super::*;
 
     const AWS: Cloud = Cloud::aws("ap-northeast-1");
-    const ALIYUN: Cloud = Cloud::aliyun("ap-northeast-1");
+    const ALI: Cloud = Cloud::aliyun("ap-northeast-1");
 
     /// Says what is seen in a video.
     #[workflow]
@@ -75,7 +75,7 @@ mod workflow {
     ///
     /// # Errors
     /// The file has no video, is damaged, or has fewer frames than chunks.
-    #[function(on = [AWS, ALIYUN], memory = 2048)]
+    #[function(on = [AWS, ALI], memory = 2048)]
     pub async fn split(video: Video) -> Result<Vec<Chunk>> {
         if !(1..=Video::MAX_FRAMES).contains(&video.frames) {
             return Err(Error::new(format!("{} frames: give 1 to {}", video.frames, Video::MAX_FRAMES)));
@@ -99,7 +99,7 @@ mod workflow {
     ///
     /// # Errors
     /// The chunk is damaged.
-    #[function(on = [AWS, ALIYUN], memory = 2048, timeout = "5m", pure)]
+    #[function(on = [AWS, ALI], memory = 2048, timeout = "5m", pure)]
     pub async fn extract(chunk: Chunk) -> Result<Frames> {
         let Chunk { part, file, picked, x264 } = chunk;
         let images = ffmpeg::File::new(&file)?.decode(&picked, x264).await?;
@@ -110,7 +110,7 @@ mod workflow {
     ///
     /// # Errors
     /// A frame has the wrong size.
-    #[function(on = [AWS, ALIYUN], memory = 2048, pure)]
+    #[function(on = [AWS, ALI], memory = 2048, pure)]
     pub async fn image_process(frames: Frames) -> Result<Frames> {
         let side = Classifier::SIDE as u32;
         let images = frames.images.iter().map(|pixels| Ok(qoi::encode_to_vec(pixels, side, side)?.into()));
@@ -119,7 +119,7 @@ mod workflow {
 
     /// Labels the videos of any runs.
     // The timeout includes the first download of the model.
-    #[function(on = [ALIYUN, AWS], failover = [AWS], memory = 3008, timeout = "10m", batch(size = 4, wait = "5ms"))]
+    #[function(on = [ALI, AWS], failover = [AWS], memory = 3008, timeout = "10m", batch(size = 4, wait = "5ms"))]
     pub async fn recognise(videos: Vec<Vec<Frames>>) -> Vec<Result<Report>> {
         let count = videos.len();
         let reports = async {

@@ -246,7 +246,7 @@ fn plans_are_drawn() {
 
 /// Monte Carlo with 32 branches of 50 ms, and with further figures.
 fn plan_monte_carlo(more: &str, args: &[&str]) -> Ran {
-    let times = r#""functions": { "data_map": { "AWS": 20 }, "data_process": { "ALIYUN": 50 }, "data_aggregation": { "AWS": 10 } }"#;
+    let times = r#""functions": { "data_map": { "AWS": 20 }, "data_process": { "ALI": 50 }, "data_aggregation": { "AWS": 10 } }"#;
     let given = format!(r#"{{ {times}, "calls": {{ "map": 1, "data_process": 32 }} {more} }}"#);
     run("monte-carlo", &[&["plan", "--given", &given], args].concat())
 }

@@ -7,7 +7,7 @@ pub mod numbers {
     use jointlambda::prelude::*;
 
     const AWS: Cloud = Cloud::aws("us-east-1");
-    const ALIYUN: Cloud = Cloud::aliyun("us-east-1");
+    const ALI: Cloud = Cloud::aliyun("us-east-1");
 
     /// Describes a list of numbers.
     #[workflow]
@@ -22,7 +22,7 @@ pub mod numbers {
         list.iter().sum::<f64>() / list.len() as f64
     }
 
-    #[function(on = ALIYUN)]
+    #[function(on = ALI)]
     async fn largest_of(list: Vec<f64>) -> f64 {
         list.into_iter().fold(f64::MIN, f64::max)
     }

@@ -84,7 +84,7 @@ async fn both_clouds_pass_and_nothing_is_left() {
     let latencies = accounts.out().join("latencies.json");
     let mut given: Value = serde_json::from_slice(&fs::read(latencies).unwrap()).unwrap();
     assert_eq!(given["latencies"].as_object().map(|all| all.len()), Some(8), "{given}");
-    given["functions"] = serde_json::json!({ "answer": { "AWS": 3000, "ALIYUN": 800 } });
+    given["functions"] = serde_json::json!({ "answer": { "AWS": 3000, "ALI": 800 } });
     let plan = Command::new(accounts::compiled().join("question-answering"))
         .args(["plan", "--given", &given.to_string()])
         .output();

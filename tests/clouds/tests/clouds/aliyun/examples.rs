@@ -24,7 +24,7 @@ use crate::examples::{EXAMPLES, Example, REGION};
 /// How long a command's credentials are valid.
 const VALID: Duration = Duration::from_secs(900);
 /// The settings that put both clouds of an example on one account.
-const ONE_ACCOUNT: &str = "[clouds.AWS]\nsame_as = \"ALIYUN\"\n";
+const ONE_ACCOUNT: &str = "[clouds.AWS]\nsame_as = \"ALI\"\n";
 
 /// A packaged example.
 struct Packaged<'a> {
@@ -37,7 +37,7 @@ impl<'a> Packaged<'a> {
     fn of(example: &'static Example, account: &'a AliyunAccount, folder: &Path) -> Self {
         let out = folder.join(example.name);
         let (name, instance) = (example.name, &example.name[..3]);
-        let names = format!("[clouds.ALIYUN]\ntable = \"jl-{instance}/rows\"\nbucket = \"{name}-objects\"\n");
+        let names = format!("[clouds.ALI]\ntable = \"jl-{instance}/rows\"\nbucket = \"{name}-objects\"\n");
         example.build("aliyun", &out, &format!("{ONE_ACCOUNT}{names}"));
         Packaged { example, account, out }
     }

@@ -13,7 +13,7 @@ fn deploy_run_and_destroy(example: &Example, emulator: &Emulator) {
     let (name, out) = (example.name, emulator.folder().join(example.name));
     let alias = if name == "iot-pipeline" { "qualifier = 'live'" } else { "" };
     let settings = format!(
-        "[clouds.ALIYUN]\nsame_as = 'AWS'\n[clouds.AWS]\nprovider = 'aws'\nregion = '{REGION}'\n\
+        "[clouds.ALI]\nsame_as = 'AWS'\n[clouds.AWS]\nprovider = 'aws'\nregion = '{REGION}'\n\
          table = '{name}'\nbucket = '{name}-objects'\n{alias}\n"
     );
     example.build("aws", &out, &settings);

@@ -189,7 +189,7 @@ async fn an_upload_starts_video_analytics(team: &Team) {
     assert_eq!(team.keys("analyse_upload"), keys);
 
     let trace = team.project.command::<second::Studio>(&format!("trace analyse_upload {}", keys[0])).ok();
-    assert!(trace.lines().any(|step| step.contains("recognise") && step.ends_with("ALIYUN")), "{trace}");
+    assert!(trace.lines().any(|step| step.contains("recognise") && step.ends_with("ALI")), "{trace}");
 }
 
 /// A team may allow its functions more than the generated policy does.
