@@ -111,5 +111,5 @@ pub use wire::{
     token, trace_id,
 };
 
-/// Whether this runtime has the hooks for tests, although it is no debug build. Such a runtime must not be deployed.
-pub const IS_RELEASE_WITH_TEST_HOOKS: bool = cfg!(all(feature = "testing", not(debug_assertions)));
+/// Whether this runtime has the hooks for tests. A release build with them must not be deployed.
+pub const HAS_TEST_HOOKS: bool = cfg!(feature = "testing");

@@ -324,7 +324,7 @@ pub fn describe(
         retention_s: Options::default().retention.as_secs(),
         backends: platforms.iter().map(|platform| platform.provider).collect(),
         runtime_version: env!("CARGO_PKG_VERSION").to_owned(),
-        has_test_hooks: jointlambda_runtime::IS_RELEASE_WITH_TEST_HOOKS,
+        has_test_hooks: jointlambda_runtime::HAS_TEST_HOOKS && !cfg!(debug_assertions),
         app: None,
         called: [(definition.name.to_owned(), definition.called())].into(),
         descendants: Vec::new(),
