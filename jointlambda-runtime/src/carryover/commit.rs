@@ -1,6 +1,24 @@
 //! Makes the writes of a plan. Each is conditional, so any number of processes may commit, or repeat that.
 //!
-//! A redrive and a move have their own orders of writes, because their safety rests on those.
+//! A redrive and a move have their own orders of writes, because their safety rests on those. `docs/internals/recovery.md`
+//! has these orders and the common races. These are the rarer cases of a move:
+//!
+//! - The run is in its last call. That call commits into the run's end, so fencing it ends the old run early. Readers see the old
+//!   run as moving until the new run exists. The mover notifies the sweeper beforehand, in case the mover crashes.
+//! - An `at_most_once` call is open. The new call records its beginning in the old run's row, so only one of the two calls begins.
+//! - A `detach` has started another run, and has not committed. The repeated `detach` recognises the detached run by the digest of
+//!   the original input.
+//! - A branch has ended, and has not arrived. The mover makes the arrival, which needs no code, and reads the run again.
+//!
+//! # Names that outlast a move
+//! A call id derives from the call's node, and after an edit a new call may have the node of an old call. A payment service would
+//! then drop the new call as a duplicate. So with a lock file, the new run derives new call ids from its own incarnation. Only a
+//! call that the new run repeats keeps its old id, which is stored in a variable. A run without a lock file also gets new call ids
+//! once a repair rewinds it, because its later calls may have other arguments.
+//!
+//! Waits keep their tickets. A child keeps its key, and its parent keeps the name of the gate at which it waits. The gates for
+//! messages are named after the count of such waits, and not after a node. So neither a child nor a sender needs to know the new
+//! nodes.
 
 use std::{mem, slice};
 

@@ -2,7 +2,11 @@
 //!
 //! A row gets its expiry when it is written, from the deadline. So in a database, a run that ends long before its deadline gets
 //! a *ticket*, whose timer has a sweep remove it. That happens as if the deadline had been six days after the end,
-//! unless one of its [references](super::references) still needs it.
+//! unless one of its [references](super::references) still needs it. So this concerns runs that end with more than seven days left.
+//!
+//! A worker may freeze just before it starts a child or a detached run, and wake after that run has been removed. The worker would
+//! then start the run again. So the removal of a child or a detached run leaves a small row, the *tombstone*. It stops any run
+//! that has the same id, and a start time before the removal.
 
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};

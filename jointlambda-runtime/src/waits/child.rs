@@ -9,7 +9,8 @@
 //! begins.
 //!
 //! A redrive first redrives the children that need it. Their new runs are *parked*: nothing sweeps or dispatches them until their
-//! waits open, so `at_most` holds.
+//! waits open, so `at_most` holds. A wait records how often its child had been redriven. So a slow canceller of the old parent
+//! leaves alone the runs that a later redrive makes of the child.
 //!
 //! The log lines of a child name its own incarnation as their trace.
 

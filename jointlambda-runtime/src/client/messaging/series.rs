@@ -10,6 +10,8 @@
 //!   in the next one.
 //! - A send is repeated after the series was purged. A cell names the run at which the series began anew, and the id gets a
 //!   second row. So does the same id on another topic.
+//! - A run is redriven just after a sender has found it ended. The sender tries that run again.
+//! - A sender closes a run's log and crashes, and the run is redriven. The cell has advanced first, so later senders skip that run.
 //! - A repair is repeated after a handover. A cell for the repair names the run that has its record.
 //!
 //! `detach(Successor)` starts the next run, and then advances the cell.
