@@ -84,7 +84,7 @@ pub(super) fn lint(_: Sample) -> Vec<Step> {
         Step::new("all code and tests", clippy(&format!("{all} --lib --bins --examples --tests"))),
         // `--tests` leaves out the targets with `test = false`, which only a heavy suite names.
         Step::new("the tests that cargo skips", clippy(&format!("{all} --test *"))),
-        Step::new("the documentation", rustdoc.env("RUSTDOCFLAGS", "-D warnings")),
+        Step::new("the documentation", after_clippy(rustdoc).env("RUSTDOCFLAGS", "-D warnings")),
         Step::new("the guide", Command::new("mdbook build docs --dest-dir").arg(target("book"))),
         Step::new(
             "the shell scripts",
@@ -95,6 +95,16 @@ pub(super) fn lint(_: Sample) -> Vec<Step> {
     ];
     steps.extend(python_linters());
     steps
+}
+
+/// Gives a command the variables that `cargo clippy -- -D warnings` sets. The command then reuses what clippy has checked,
+/// where it would otherwise check all crates of the workspace again.
+fn after_clippy(cargo: Command) -> Command {
+    let sysroot = Command::new("rustc --print sysroot").output().expect("rustc is installed");
+
+    cargo
+        .env("RUSTC_WORKSPACE_WRAPPER", format!("{sysroot}/bin/clippy-driver"))
+        .env("CLIPPY_ARGS", "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__")
 }
 
 fn python_linters() -> [Step; 7] {
