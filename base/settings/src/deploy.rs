@@ -1,9 +1,11 @@
 //! `[build]` and `[deploy]`: how `cargo jointlambda` compiles the functions, and where `deploy` keeps its state.
 
+use std::ffi::OsStr;
+
 use jointlambda_providers::{Provider, Storage};
 use serde::{Deserialize, Serialize};
 
-use crate::{CloudSettings, FILE, File, Mistake};
+use crate::{CloudSettings, FILE, File, Mistake, is_stage};
 
 /// The object in the state bucket that holds the signing secret. The CLI may read this object, and no other.
 pub const SIGNING_SECRET: &str = "signing-secret";
@@ -193,4 +195,10 @@ impl File {
 /// The name of the settings file of a stage, or of the deployment without a stage.
 pub fn file_name(stage: Option<&str>) -> String {
     stage.map_or_else(|| FILE.to_owned(), |stage| format!("jointlambda.{stage}.toml"))
+}
+
+/// The stage whose settings file has this name.
+pub fn stage_of_file(name: &OsStr) -> Option<&str> {
+    let stage = name.to_str()?.strip_prefix("jointlambda.")?.strip_suffix(".toml")?;
+    is_stage(stage).then_some(stage)
 }

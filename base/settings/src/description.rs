@@ -36,6 +36,9 @@ pub struct Description {
     /// The function that starts runs from events, on the home cloud. All deployments give it the same name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<OwnFunction>,
+    /// Whether the workflow has parameters.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_input: bool,
     /// Whether the workflow has a schedule.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_schedule: bool,

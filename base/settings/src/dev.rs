@@ -9,7 +9,7 @@ pub const FOLDER: &str = "jointlambda-dev";
 /// The variable that names such a folder, for a CLI that is not in cargo's target folder.
 pub const FOLDER_VARIABLE: &str = "JOINTLAMBDA_DEV";
 
-/// The file that `dev` keeps locked while it runs.
+/// The file that `dev` keeps locked while it runs. It holds the name of the stage, if there is one.
 pub const RUNNING_LOCK: &str = "running.lock";
 /// The file that `dev` keeps locked while it makes a release.
 pub const RELEASING_LOCK: &str = "releasing.lock";

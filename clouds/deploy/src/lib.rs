@@ -320,6 +320,7 @@ pub fn describe(
         functions: definition.functions.iter().enumerate().map(function_of).collect(),
         sweeper: own_function(SWEEPER, SWEEPER_MEMORY_MB),
         callbacks: definition.public_callbacks.then(|| own_function(CALLBACKS, CALLBACKS_MEMORY_MB)),
+        has_input: !definition.params.is_empty(),
         has_precise_waits: definition.has_precise_waits(),
         retention_s: Options::default().retention.as_secs(),
         backends: platforms.iter().map(|platform| platform.provider).collect(),

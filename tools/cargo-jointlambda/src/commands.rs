@@ -19,7 +19,10 @@ mod verify;
 
 use std::{env, process::ExitCode};
 
-use clap::Parser as _;
+use clap::{
+    Parser as _,
+    error::{ContextKind, ContextValue, ErrorKind},
+};
 
 use self::args::{Cli, Command, KeyCommand};
 use crate::{digits::random_secret, terminal::print};
@@ -32,7 +35,8 @@ pub fn run() -> ExitCode {
         arguments.remove(1);
     }
 
-    let done = match &Cli::parse_from(arguments).command {
+    let done = match &Cli::try_parse_from(arguments).unwrap_or_else(|error| with_advice(error).exit()).command
+    {
         Command::New(args) => new::run(args),
         #[cfg(unix)]
         Command::Init(args) => init::run(args),
@@ -54,4 +58,13 @@ pub fn run() -> ExitCode {
         Command::Verify(args) => verify::run(args),
     };
     done.map_or_else(|trouble| trouble.report(), |()| ExitCode::SUCCESS)
+}
+
+/// Points a user who tries `run` or `list` to the other command line.
+fn with_advice(mut error: clap::Error) -> clap::Error {
+    if error.kind() == ErrorKind::InvalidSubcommand {
+        let tip = "the workflow's own CLI starts and operates runs: see `cargo run -- --help`";
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
 }

@@ -19,6 +19,8 @@ use jointlambda_settings::dev::{
 
 use crate::exit::{Trouble, say};
 
+const START: &str = "start `cargo jointlambda dev` in another terminal";
+
 /// The path of the settings, once this process has the environment of `dev`.
 pub(crate) fn settings() -> Option<PathBuf> {
     env::var_os(SETTINGS_VARIABLE).map(PathBuf::from)
@@ -37,9 +39,14 @@ pub(crate) fn enter() -> Result<(), Trouble> {
     };
     let is_locked = |path: PathBuf| File::open(path).is_ok_and(|file| file.try_lock_shared().is_err());
     let folder = env::var_os(FOLDER_VARIABLE).map(PathBuf::from).or_else(of_target);
-    let folder = folder.filter(|folder| is_locked(folder.join(RUNNING_LOCK))).ok_or_else(|| {
-        Trouble::new("the emulators do not run").hint("start `cargo jointlambda dev` in another terminal")
+    let folder = folder.ok_or_else(|| {
+        Trouble::new("this CLI finds no emulators").hint(format!(
+            "{START}; for a CLI outside cargo's target folder, set {FOLDER_VARIABLE} to the path of `target/{FOLDER}/NAME`"
+        ))
     })?;
+    if !is_locked(folder.join(RUNNING_LOCK)) {
+        return Err(Trouble::new("the emulators do not run").hint(START));
+    }
 
     // This binary may be newer than the deployed ones, because both were compiled after the same edit.
     if is_locked(folder.join(RELEASING_LOCK)) {

@@ -174,6 +174,7 @@ fn advice(error: &clap::Error) -> Option<String> {
         }
         (ErrorKind::InvalidSubcommand, "retry") => "`redrive` retries a run that has failed".to_owned(),
         (ErrorKind::InvalidSubcommand, "migrate") => "`upgrade` migrates open runs".to_owned(),
+        (ErrorKind::UnknownArgument, _) if argument == "--key" => "`--id` takes the run key".to_owned(),
         (ErrorKind::UnknownArgument, _) if argument == "--target" && !has_clouds => {
             format!("`--target` {NEEDS_A_CLOUD}")
         }
@@ -233,6 +234,7 @@ mod tests {
         }
         assert!(hint("list").starts_with("`run --store DIR` keeps runs"), "{}", hint("list"));
         assert!(hint("retry").starts_with("`redrive`"), "{}", hint("retry"));
+        assert!(hint("--key").starts_with("`--id`"), "{}", hint("--key"));
         assert_eq!(hint("xyz"), "see `program --help`");
     }
 

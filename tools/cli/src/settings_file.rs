@@ -9,7 +9,9 @@ use std::{
 use jointlambda_providers::Provider;
 use jointlambda_runtime::{Options, untyped::AnyWorkflow};
 use jointlambda_settings::{
-    Declared, FILE, FILE_VARIABLE, File, Mistake, Placement, Span, deploy::file_name, for_workflow, located,
+    Declared, FILE, FILE_VARIABLE, File, Mistake, Placement, Span,
+    deploy::{file_name, stage_of_file},
+    for_workflow, located,
     preview::Preview,
 };
 use parking_lot::Mutex;
@@ -107,12 +109,10 @@ pub(crate) fn places<'f>(cli: &Cli, file: &'f File) -> Vec<(&'f str, Provider, &
 
 /// Whether the package's settings name the stores of a deployment, or the package has those of a stage.
 pub(crate) fn has_deployment(cli: &Cli) -> Result<bool, Trouble> {
-    let is_of_stage = |name: &str| name.split('.').nth(1).is_some_and(|stage| name == file_name(Some(stage)));
     let folders = packages().chain([PathBuf::from(".")]);
     let mut files = folders.filter_map(|folder| fs::read_dir(folder).ok()).flatten().flatten();
 
-    Ok(!of_workflow(cli)?.clouds.is_empty()
-        || files.any(|file| file.file_name().to_str().is_some_and(is_of_stage)))
+    Ok(!of_workflow(cli)?.clouds.is_empty() || files.any(|file| stage_of_file(&file.file_name()).is_some()))
 }
 
 /// The options of a workflow on embedded clouds: the deadlines, the retention, the timeouts and the retries of the package's

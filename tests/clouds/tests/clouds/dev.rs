@@ -29,6 +29,7 @@ fn a_run_from_an_upload_survives_an_outage_and_an_edit_and_is_approved_through_i
     let package = Package::new("");
     let dev = package.start();
     let ui = dev.url_after("web UI");
+    dev.line_with(&["cargo run -- run --input JSON --target emulators"]);
 
     package.tool("dev upload Cargo.toml clips/in/one").ok();
     dev.line_with(&["ALI ", "scan ", "scanned in/one"]);
@@ -84,8 +85,11 @@ fn a_stage_with_swapped_providers_takes_uploads_and_signals_at_its_own_home() {
     fs::write(package.path("jointlambda.cn.toml"), format!("{swapped}\n{UPLOADS}")).unwrap();
 
     let dev = package.spawn_with("--stage cn");
-    dev.line_with(&["Ready after"]);
-    package.tool("dev upload Cargo.toml clips/in/one").ok();
+    dev.line_with(&["Ready after", "of the stage `cn`"]);
+    package.tool("dev --port 0").fails_with("already runs the stage `cn`");
+    package.tool("dev down ALI --stage eu").fails_with("the emulators run the stage `cn`");
+
+    package.tool("dev upload Cargo.toml clips/in/one --stage cn").ok();
     dev.line_with(&["ALI ", "scanned in/one"]);
     approve(&dev.url_after("approve in/one at"));
     dev.line_with(&["AWS ", "published in/one"]);
@@ -189,7 +193,7 @@ fn on_alibaba_cloud_alone_an_upload_waits_for_its_function_and_old_versions_go()
     dev.line_with(&["published in/one again"]);
     assert!(!package.cli("list --all").ok().contains("elsewhere"));
 
-    package.tool("dev --port 0").fails_with("runs already");
+    package.tool("dev --port 0").fails_with("use that one");
     package.tool("dev down GCP").fails_with("name one of `ALI`");
     package.tool("dev upload Cargo.toml photos/one").fails_with("no workflow watches");
     package.tool("dev upload missing clips/in/").fails_with("failed to read");

@@ -255,8 +255,8 @@ pub(crate) struct DevArgs {
     /// The port of the web UI on 127.0.0.1; 0 takes any that is free
     #[arg(long, value_name = "PORT", default_value_t = 8123)]
     pub(crate) port: u16,
-    /// Take the settings in jointlambda.NAME.toml
-    #[arg(long, value_name = "NAME", value_parser = stage)]
+    /// The stage, whose settings are in jointlambda.NAME.toml
+    #[arg(long, value_name = "NAME", value_parser = stage, global = true)]
     stage: Option<String>,
     /// Features to turn on, beside those that the binaries require
     #[arg(long, short = 'F', value_name = "FEATURES")]

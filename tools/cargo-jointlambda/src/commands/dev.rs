@@ -58,7 +58,7 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Trouble> {
     let deployment = args.deployment();
     let project = project::find(&deployment.compile)?;
     if let Some(action) = &args.action {
-        return control::send(&folder::path_for(&project)?, action);
+        return control::send(&folder::path_for(&project)?, deployment.settings.stage.as_deref(), action);
     }
 
     // Other mistakes in the settings only wait for an edit. A misspelt stage needs another command.

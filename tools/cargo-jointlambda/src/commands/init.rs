@@ -85,8 +85,16 @@ pub(crate) fn run(InitArgs { deployment: args, clouds }: &InitArgs) -> Result<()
         ));
     }
 
-    let next = if settings.has_workers() { "build" } else { "deploy" };
-    print(&format!("{}\nnext: cargo jointlambda {next}{}\n", lines.join("\n"), args.settings.flags()))
+    let command = |name: &str| format!("cargo jointlambda {name}{}", args.settings.flags());
+    let next = if settings.has_workers() {
+        command("build")
+    } else if args.settings.settings.is_some() {
+        // `dev` reads only the package's own files.
+        command("deploy")
+    } else {
+        format!("`{}` on emulators, or `{}` on your accounts", command("dev"), command("deploy"))
+    };
+    print(&format!("{}\nnext: {next}\n", lines.join("\n")))
 }
 
 /// Names the stores and the platforms that the settings lack, for the places that the clouds really have.

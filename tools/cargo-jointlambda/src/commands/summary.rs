@@ -309,9 +309,10 @@ pub(super) fn start_command(programs: &Programs, target: &str) -> String {
 
     let features =
         if features.is_empty() { String::new() } else { format!(" --features {}", features.join(",")) };
-    let is_app = programs
-        .described()
-        .and_then(|one| one.app.as_ref())
-        .is_some_and(|app| !app.workflows.contains(&app.name));
-    format!("cargo run{features} -- run{} --target {target}", if is_app { " WORKFLOW" } else { "" })
+    let operands = match programs.described().map(|one| (&one.app, one.has_input)) {
+        Some((Some(app), _)) if !app.workflows.contains(&app.name) => " WORKFLOW",
+        Some((None, true)) => " --input JSON",
+        _ => "",
+    };
+    format!("cargo run{features} -- run{operands} --target {target}")
 }

@@ -3,7 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use jointlambda_settings::{STAGE_RULE, deploy::BuildSection};
+use jointlambda_settings::{
+    STAGE_RULE,
+    deploy::{BuildSection, stage_of_file},
+};
 
 use super::platform::{Architecture, Image, Provider};
 use crate::terminal::shown;
@@ -95,10 +98,7 @@ pub(crate) struct SettingsArgs {
 impl SettingsArgs {
     /// The stage of the flag, or else the one in the name of the file.
     pub(crate) fn named_stage(&self) -> Option<&str> {
-        let in_name = || {
-            self.settings.as_ref()?.file_name()?.to_str()?.strip_prefix("jointlambda.")?.strip_suffix(".toml")
-        };
-        self.stage.as_deref().or_else(|| in_name().filter(|name| jointlambda_settings::is_stage(name)))
+        self.stage.as_deref().or_else(|| stage_of_file(self.settings.as_ref()?.file_name()?))
     }
 
     /// What follows the names of that stage's folders.

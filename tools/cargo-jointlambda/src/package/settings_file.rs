@@ -1,14 +1,14 @@
 //! The settings file of a deployment, and the one check that it passes before any command uses it.
 
 use std::{
-    io,
+    fs, io,
     path::{Path, PathBuf},
 };
 
-use jointlambda_providers::{Storage, deployed::KEYS};
+use jointlambda_providers::{Storage, deployed::KEYS, nearest};
 use jointlambda_settings::{
     FILE, File,
-    deploy::{RootSection, file_name},
+    deploy::{RootSection, file_name, stage_of_file},
     preview::Preview,
     stage,
 };
@@ -179,10 +179,19 @@ impl SettingsFile {
 
         let previews =
             if self.args.stage.is_some() { "; only a preview such as `pr-123` needs none" } else { "" };
+        let instead = self.similar_stage().map(|stage| format!("did you mean `--stage {stage}`? if not, "));
         Err(Trouble::new(format!("{} does not exist", shown(&self.path))).hint(format!(
-            "restore that file if its deployment exists; for a new deployment, run `{}`, and commit that file{previews}",
+            "{}restore that file if its deployment exists; for a new deployment, run `{}`, and commit that file{previews}",
+            instead.unwrap_or_default(),
             self.init_command()
         )))
+    }
+
+    /// The stage with a file that a misspelt `--stage` probably means.
+    fn similar_stage(&self) -> Option<String> {
+        let files = fs::read_dir(self.path.parent()?).ok()?.flatten();
+        let stages = files.filter_map(|file| stage_of_file(&file.file_name()).map(str::to_owned));
+        nearest(self.args.stage.as_ref()?, stages)
     }
 
     /// The file that the user edits to change these settings.

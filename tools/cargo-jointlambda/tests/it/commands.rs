@@ -34,6 +34,12 @@ fn describe_says_what_would_be_deployed() {
 }
 
 #[test]
+fn a_command_of_the_workflows_cli_points_there() {
+    let ran = Project::new().run(&["list"]);
+    assert!(ran.code == Some(2) && ran.stderr.contains("`cargo run -- --help`"), "{ran:?}");
+}
+
+#[test]
 fn build_writes_a_zip_with_the_program_and_a_module() {
     let project = Project::new();
     let report = project.build(&[]);

@@ -43,6 +43,18 @@ fn dev_refuses_a_stage_without_a_file_before_it_installs_anything() {
 }
 
 #[test]
+fn a_misspelt_stage_gets_the_name_of_the_stage_that_exists() {
+    let project = Project::new();
+    let printed = project.init(&["--stage", "staging"]);
+    assert!(printed.contains("`cargo jointlambda dev --stage staging` on emulators"), "{printed}");
+
+    for command in ["dev", "build"] {
+        let ran = project.run(&[command, "--stage", "stagign"]);
+        assert!(ran.stderr.contains("did you mean `--stage staging`?"), "{ran:?}");
+    }
+}
+
+#[test]
 fn a_stage_has_its_functions_its_stores_and_its_state_at_its_own_places() {
     let project = on_both();
     project.init(&SWAP);

@@ -46,7 +46,7 @@ mod deployed {
 
     use jointlambda_lock::Hash;
     use jointlambda_runtime::Client;
-    use jointlambda_settings::{deploy::file_name, is_stage};
+    use jointlambda_settings::deploy::stage_of_file;
     use jointlambda_text::typable;
 
     use super::cannot_tell;
@@ -97,11 +97,6 @@ mod deployed {
     fn stages(lock_file: &Path) -> BTreeSet<String> {
         let package = lock_file.ancestors().find(|folder| folder.join("Cargo.toml").exists());
         let files = fs::read_dir(package.unwrap_or(Path::new("."))).into_iter().flatten().flatten();
-
-        let stage_of = |name: String| {
-            let stage = name.split('.').nth(1)?;
-            (is_stage(stage) && name == file_name(Some(stage))).then(|| stage.to_owned())
-        };
-        files.filter_map(|file| stage_of(file.file_name().into_string().ok()?)).collect()
+        files.filter_map(|file| stage_of_file(&file.file_name()).map(str::to_owned)).collect()
     }
 }

@@ -13,7 +13,14 @@ use crate::{
 };
 
 /// Tells the user what runs, and what to try.
-pub(super) fn first(release: &Release<'_>, programs: &Programs, ui: String, clouds: &Clouds, took: Duration) {
+pub(super) fn first(
+    release: &Release<'_>,
+    programs: &Programs,
+    stage: Option<&str>,
+    ui: String,
+    clouds: &Clouds,
+    took: Duration,
+) {
     let names = clouds.names();
     let mut rows = vec![("web UI".to_owned(), ui)];
     rows.extend(summary::urls(release));
@@ -41,10 +48,12 @@ pub(super) fn first(release: &Release<'_>, programs: &Programs, ui: String, clou
         other.map(|name| ("take a cloud down".to_owned(), format!("cargo jointlambda dev down {name}"))),
     );
 
+    let stage = stage.map(|stage| format!(" of the stage `{stage}`"));
     say(&format!(
-        "\nReady after {:.1} s, with {} on emulators. Saving a file makes a release.\n",
+        "\nReady after {:.1} s, with {}{} on emulators. Saving a file makes a release.\n",
         took.as_secs_f64(),
-        names.join(" and ")
+        names.join(" and "),
+        stage.unwrap_or_default()
     ));
     let width = rows.iter().map(|(what, _)| what.len()).max().unwrap_or(0);
     rows.iter().for_each(|(what, how)| say(&format!("  {what:width$}  {how}")));

@@ -16,7 +16,7 @@ use crate::{
     digits::random_secret,
     release::emulators::{
         clouds::Clouds,
-        folder::{Folder, write_json},
+        folder::{Folder, running_stage, stage_in_words, write_json},
     },
     terminal::{failed_to, print, say},
     trouble::Trouble,
@@ -76,8 +76,8 @@ impl Control {
     }
 }
 
-/// Sends a command to the `dev` that has this folder, and prints its reply.
-pub(super) fn send(folder: &Path, action: &DevAction) -> Result<(), Trouble> {
+/// Sends a command to the `dev` that has this folder, and prints its reply. Without a stage, the command is for any that runs.
+pub(super) fn send(folder: &Path, stage: Option<&str>, action: &DevAction) -> Result<(), Trouble> {
     let request = match action {
         DevAction::Down { cloud, all } => Request::Outage { cloud: cloud.clone(), with_stores: Some(*all) },
         DevAction::Up { cloud } => Request::Outage { cloud: cloud.clone(), with_stores: None },
@@ -91,6 +91,12 @@ pub(super) fn send(folder: &Path, action: &DevAction) -> Result<(), Trouble> {
         address.and_then(|text| serde_json::from_slice(&text).ok()).ok_or_else(|| {
             Trouble::new("the emulators do not run").hint("start `cargo jointlambda dev` in another terminal")
         })?;
+
+    let running = running_stage(folder);
+    if stage.is_some() && stage != running.as_deref() {
+        return Err(Trouble::new(format!("the emulators run {}", stage_in_words(running.as_deref())))
+            .hint("leave out `--stage`, or start `cargo jointlambda dev` again with that flag"));
+    }
 
     let ask = || -> io::Result<Result<String, Trouble>> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;

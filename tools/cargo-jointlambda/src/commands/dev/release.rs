@@ -117,7 +117,8 @@ impl<'a> Releaser<'a> {
         ui.restart(&emulators.cli());
         match occasion {
             Occasion::Start(began) => {
-                announce::first(&release, &programs, ui.url(), self.clouds, began.elapsed())
+                let stage = self.args.settings.stage.as_deref();
+                announce::first(&release, &programs, stage, ui.url(), self.clouds, began.elapsed())
             }
             Occasion::Edit(began) => announce::next(&programs, began.elapsed()),
         }

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     fs::{self, DirBuilder, File},
-    io,
+    io::{self, Write as _},
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     thread,
@@ -54,23 +54,39 @@ pub(crate) fn path_for(project: &Project) -> Result<PathBuf, Trouble> {
     Ok(project.target_directory.join(FOLDER).join(&compile::cli_of(project)?.0))
 }
 
+/// The stage of the `dev` that has this folder.
+pub(crate) fn running_stage(folder: &Path) -> Option<String> {
+    fs::read_to_string(folder.join(RUNNING_LOCK)).ok().filter(|stage| !stage.is_empty())
+}
+
+pub(crate) fn stage_in_words(stage: Option<&str>) -> String {
+    stage.map_or_else(|| "the deployment without a stage".to_owned(), |stage| format!("the stage `{stage}`"))
+}
+
 impl Folder {
     pub(crate) fn claim(project: &Project, settings: &SettingsArgs) -> Result<Self, Trouble> {
         let path = path_for(project)?;
         let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
-        let running = created.and_then(|()| File::create(path.join(RUNNING_LOCK)));
-        let running = running.map_err(|error| failed_to("create", &path, &error))?;
+        let lock_path = path.join(RUNNING_LOCK);
+        let running = created.and_then(|()| File::options().create(true).append(true).open(&lock_path));
+        let mut running = running.map_err(|error| failed_to("create", &path, &error))?;
 
         // A CLI that asks whether `dev` runs has this lock for a moment.
         let is_locked_at_last =
             |_| running.try_lock().inspect_err(|_| thread::sleep(Duration::from_millis(50))).is_ok();
         if !(0..3).any(is_locked_at_last) {
-            return Err(Trouble::new(format!(
-                "`cargo jointlambda dev` runs already for `{}`",
-                project.package
-            ))
-            .hint("use that one, or end it with Ctrl-C"));
+            let other = running_stage(&path);
+            let what = stage_in_words(other.as_deref());
+            let hint = match other == settings.stage {
+                true => "use that one, or end it with Ctrl-C",
+                false => "end that one with Ctrl-C, because a package runs one stage at a time",
+            };
+            return Err(Trouble::new(format!("`cargo jointlambda dev` already runs {what}")).hint(hint));
         }
+
+        let stage = settings.stage.as_deref().unwrap_or_default();
+        let written = running.set_len(0).and_then(|()| running.write_all(stage.as_bytes()));
+        written.map_err(|error| failed_to("write", &lock_path, &error))?;
 
         _ = fs::remove_file(path.join(SESSION_FILE));
         Ok(Folder { state: path.join(format!("state{}", settings.suffix())), path, _running: running })
