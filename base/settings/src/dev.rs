@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, env, process::Command};
 
 use serde::{Deserialize, Serialize};
 
+use crate::Mistake;
+
 /// The folder in cargo's target folder. Below it, each CLI has a folder with its name for its `dev`.
 pub const FOLDER: &str = "jointlambda-dev";
 /// The variable that names such a folder, for a CLI that is not in cargo's target folder.
@@ -41,6 +43,24 @@ impl Session {
         }
         command.envs(&self.environment);
     }
+}
+
+/// Refuses a `--stage` that the emulators do not run. A command without that flag is for any stage.
+pub fn check_stage(given: Option<&str>, running: Option<&str>) -> Result<(), Mistake> {
+    if given.is_none() || given == running {
+        return Ok(());
+    }
+
+    Err(Mistake {
+        what: format!("the emulators run {}", stage_in_words(running)),
+        hint: "correct `--stage`, or start `cargo jointlambda dev` again with the stage that you want"
+            .to_owned(),
+    })
+}
+
+/// A stage, for a message.
+pub fn stage_in_words(stage: Option<&str>) -> String {
+    stage.map_or_else(|| "the deployment without a stage".to_owned(), |stage| format!("the stage `{stage}`"))
 }
 
 /// Whether an environment variable may hold credentials, an endpoint or a proxy.

@@ -12,18 +12,34 @@ use std::{
 };
 
 use jointlambda_runtime::backend::Timestamp;
-use jointlambda_settings::dev::{
-    FOLDER, FOLDER_VARIABLE, LOGS_VARIABLE, RELEASING_LOCK, RUNNING_LOCK, SESSION_FILE, SETTINGS_VARIABLE,
-    Session,
+use jointlambda_settings::{
+    Mistake,
+    dev::{
+        FOLDER, FOLDER_VARIABLE, LOGS_VARIABLE, RELEASING_LOCK, RUNNING_LOCK, SESSION_FILE,
+        SETTINGS_VARIABLE, Session, check_stage,
+    },
 };
 
-use crate::exit::{Trouble, say};
+use crate::{
+    exit::{Trouble, say},
+    settings_file,
+};
 
 const START: &str = "start `cargo jointlambda dev` in another terminal";
 
 /// The path of the settings, once this process has the environment of `dev`.
 pub(crate) fn settings() -> Option<PathBuf> {
     env::var_os(SETTINGS_VARIABLE).map(PathBuf::from)
+}
+
+/// The path and the text of those settings. A `stage` must be the one that runs.
+pub(crate) fn read_settings(stage: Option<&str>) -> Result<Option<(PathBuf, String)>, Trouble> {
+    let Some((path, text)) = settings_file::find(settings().as_deref(), None)? else { return Ok(None) };
+
+    jointlambda_settings::File::read(&text)
+        .and_then(|file| check_stage(stage, file.stage()))
+        .map_err(|Mistake { what, hint }| Trouble::new(what).hint(hint))?;
+    Ok(Some((path, text)))
 }
 
 /// Replaces this process with one that has the environment of `dev`, unless this process has it.
@@ -39,9 +55,9 @@ pub(crate) fn enter() -> Result<(), Trouble> {
     };
     let is_locked = |path: PathBuf| File::open(path).is_ok_and(|file| file.try_lock_shared().is_err());
     let folder = env::var_os(FOLDER_VARIABLE).map(PathBuf::from).or_else(of_target);
-    let folder = folder.ok_or_else(|| {
+    let folder = folder.filter(|folder| folder.join(RUNNING_LOCK).exists()).ok_or_else(|| {
         Trouble::new("this CLI finds no emulators").hint(format!(
-            "{START}; for a CLI outside cargo's target folder, set {FOLDER_VARIABLE} to the path of `target/{FOLDER}/NAME`"
+            "{START}; for a CLI outside cargo's target folder, set {FOLDER_VARIABLE} to the package's folder in `target/{FOLDER}`"
         ))
     })?;
     if !is_locked(folder.join(RUNNING_LOCK)) {

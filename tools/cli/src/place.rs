@@ -256,6 +256,9 @@ impl At {
         match &self.store {
             Some(store) => Trouble::new(format!("there is no run `{key}` in {}", store.display()))
                 .hint("check the key with `list --all`, and use the `--store` that `run` was given; by default, a run is kept for at least 8 days after its end"),
+            #[cfg(feature = "deployed")]
+            None if crate::emulators::settings().is_some() => Trouble::new(format!("there is no run `{key}`"))
+                .hint("check the key with `list --all`; each stage has its own runs, and runs that use Alibaba Cloud end with `dev`"),
             None => Trouble::new(format!("there is no run `{key}`"))
                 .hint("check the key with `list --all`; by default, a run is kept for at least 8 days after its end"),
         }
@@ -440,11 +443,10 @@ pub(super) mod deployed {
         /// The path and the text of the settings. `None` if there is no such file, and nothing has named one.
         pub(crate) fn optional_file(&self) -> Result<Option<(PathBuf, String)>, Trouble> {
             match self.target {
-                Some(Target::Emulators) if self.settings.is_some() || self.stage.is_some() => {
-                    Err(Trouble::new("the emulators have their own settings")
-                        .hint("leave out `--settings` and `--stage`"))
+                Some(Target::Emulators) if self.settings.is_some() => {
+                    Err(Trouble::new("the emulators have their own settings").hint("leave out `--settings`"))
                 }
-                Some(Target::Emulators) => settings_file::find(crate::emulators::settings().as_deref(), None),
+                Some(Target::Emulators) => crate::emulators::read_settings(self.stage.as_deref()),
                 _ => settings_file::find(self.settings.as_deref(), self.stage.as_deref()),
             }
         }

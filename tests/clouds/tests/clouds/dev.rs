@@ -88,6 +88,8 @@ fn a_stage_with_swapped_providers_takes_uploads_and_signals_at_its_own_home() {
     dev.line_with(&["Ready after", "of the stage `cn`"]);
     package.tool("dev --port 0").fails_with("already runs the stage `cn`");
     package.tool("dev down ALI --stage eu").fails_with("the emulators run the stage `cn`");
+    package.cli("list --stage eu").fails_with("the emulators run the stage `cn`");
+    package.cli("status lost --stage cn").fails_with("each stage has its own runs");
 
     package.tool("dev upload Cargo.toml clips/in/one --stage cn").ok();
     dev.line_with(&["ALI ", "scanned in/one"]);

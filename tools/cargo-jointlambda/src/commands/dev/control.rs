@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use jointlambda_settings::dev::RUNNING_LOCK;
+use jointlambda_settings::dev::{RUNNING_LOCK, check_stage};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     digits::random_secret,
     release::emulators::{
         clouds::Clouds,
-        folder::{Folder, running_stage, stage_in_words, write_json},
+        folder::{Folder, running_stage, write_json},
     },
     terminal::{failed_to, print, say},
     trouble::Trouble,
@@ -76,7 +76,7 @@ impl Control {
     }
 }
 
-/// Sends a command to the `dev` that has this folder, and prints its reply. Without a stage, the command is for any that runs.
+/// Sends a command to the `dev` that has this folder, and prints its reply.
 pub(super) fn send(folder: &Path, stage: Option<&str>, action: &DevAction) -> Result<(), Trouble> {
     let request = match action {
         DevAction::Down { cloud, all } => Request::Outage { cloud: cloud.clone(), with_stores: Some(*all) },
@@ -92,11 +92,7 @@ pub(super) fn send(folder: &Path, stage: Option<&str>, action: &DevAction) -> Re
             Trouble::new("the emulators do not run").hint("start `cargo jointlambda dev` in another terminal")
         })?;
 
-    let running = running_stage(folder);
-    if stage.is_some() && stage != running.as_deref() {
-        return Err(Trouble::new(format!("the emulators run {}", stage_in_words(running.as_deref())))
-            .hint("leave out `--stage`, or start `cargo jointlambda dev` again with that flag"));
-    }
+    check_stage(stage, running_stage(folder).as_deref())?;
 
     let ask = || -> io::Result<Result<String, Trouble>> {
         let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;

@@ -10,7 +10,9 @@ use std::{
     time::Duration,
 };
 
-use jointlambda_settings::dev::{FOLDER, RELEASING_LOCK, RUNNING_LOCK, SESSION_FILE, Session};
+use jointlambda_settings::dev::{
+    FOLDER, RELEASING_LOCK, RUNNING_LOCK, SESSION_FILE, Session, stage_in_words,
+};
 use serde::{Deserialize, Serialize};
 
 use super::clouds::SavedAws;
@@ -57,10 +59,6 @@ pub(crate) fn path_for(project: &Project) -> Result<PathBuf, Trouble> {
 /// The stage of the `dev` that has this folder.
 pub(crate) fn running_stage(folder: &Path) -> Option<String> {
     fs::read_to_string(folder.join(RUNNING_LOCK)).ok().filter(|stage| !stage.is_empty())
-}
-
-pub(crate) fn stage_in_words(stage: Option<&str>) -> String {
-    stage.map_or_else(|| "the deployment without a stage".to_owned(), |stage| format!("the stage `{stage}`"))
 }
 
 impl Folder {
